@@ -13,7 +13,7 @@ from coroctl.sources.feed import Update
 from coroctl.tui.follower import HURRY_S, Follower
 from coroctl.tui.presenters import history, time_lines
 from coroctl.tui.view import Current
-from tests.alarms.build import NOW, ONE, TWO, WELL, changed
+from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed
 from tests.tui.test_time_lines import PAST, joined, lines
 
 
@@ -46,8 +46,8 @@ class Watched:
         return self.drawn[-1]
 
 
-def told(view, most=0):
-    return [row.cells[-1].text for row in history.recent(view.history, view.now, view.snapshot, most, 78)]
+def told(view):
+    return [entry.text for entry in history.entries(view.history, present=view.snapshot)]
 
 
 @pytest.mark.parametrize("known_s", [200, 80_000])
@@ -62,8 +62,23 @@ def test_the_time_line_names_the_new_master_at_once(known_s):
 def test_a_failover_is_one_line_with_its_downtime_and_no_bookkeeping():
     view = Watched().see(*FAILOVER)
     assert told(view)[1:] == ["n1 went offline", "failover from n1 to n2, 2.1 s of downtime"]
-    assert told(view, 1) == told(view)[-1:]
+    assert [entry.text for entry in history.entries(view.history) if entry.stays] == told(view)[-1:]
     assert {"priority", "role/master"} <= {one.code for one in view.history.happenings}
+
+
+def reporting(snapshot):
+    """Return the snapshot with daemons that report the service's answers."""
+    return snapshot._replace(nodes=tuple(node._replace(release="0.3.0", has_served=True) for node in snapshot.nodes))
+
+
+def test_a_master_whose_service_has_not_answered_has_not_taken_over():
+    watched = Watched()
+    view = watched.see(WELL, VACANT, reporting(served_by(THREE, VACANT)))
+    assert told(view)[1:] == ["n1 went offline"]
+    view = watched.see(VACANT, reporting(served_by(TWO, VACANT)), reporting(served_by(TWO, VACANT, 9000)))
+    assert told(view)[2:] == ["failover from n1 to n2, 9.0 s of downtime"]
+    [lane] = time_lines.brief(time_lines.present(view)).lanes
+    assert [period.name for period in lane.periods] == ["n1", "", "n2"]
 
 
 def test_a_change_of_master_is_no_failover_while_the_former_one_is_there():
@@ -164,12 +179,12 @@ def test_a_drill_is_named_while_it_runs_and_read_when_it_ends():
     assert watched.follower._wanted.is_set()
 
 
-def test_a_switchover_names_who_asked_and_where_and_is_not_cut_off():
+def test_a_switchover_names_who_asked_and_where():
     events = change(500, "promote 2", "uid 0 (pid 7) at n3.example.org"), *switchover(500, 1, 2, 720)[1:]
     assert recorded(*events)[0].endswith("; by root on n3")
     after = served_by(TWO, changed(ONE, WELL, role=Role.SLAVE), 720)
     during = after._replace(mastership=after.mastership._replace(work=(Work("switchover", TWO, "root on n3"),)))
-    assert told(Watched().see(WELL, during), 2) == ["switchover from n1 to n2, 0.72 s of downtime;", "by root on n3"]
+    assert told(Watched().see(WELL, during))[-1] == "switchover from n1 to n2, 0.72 s of downtime; by root on n3"
 
 
 @pytest.mark.parametrize(("digest", "is_recorded"), [("ab", True), ("cd", False)])

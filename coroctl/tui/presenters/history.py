@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     Shorten: TypeAlias = Callable[[str], str]
 
 DAY_S = 86_400.0
-MOST_LINES = 3
 NEAR_S = 15.0
 """A symptom this close to a step of an incident is a part of that incident."""
 SYMPTOMS = frozenset({
@@ -136,38 +135,6 @@ def entries(history: History, since: float = 0.0, present: Snapshot | None = Non
     for event in rest:
         lines.append(Entry(event.at, event.severity, event.text, event, event.code in (FAILOVER, "quorum/lost")))
     return sorted(lines, key=lambda line: line.at)
-
-
-def recent(history: History, now: float, snapshot: Snapshot | None = None, most: int = 0, width: int = 0) -> list[Row]:
-    """Return the entries of the last day, the newest last, for a list of `most` lines and `width` cells.
-
-    The newest failure always stays in sight. Long entries are wrapped, at the expense of older ones.
-    """
-    found = entries(history, now - DAY_S, snapshot)
-    room = width - sum(column.width + 2 for column in BRIEF[:-1]) - 2
-    order = list(reversed(range(len(found))))
-    last = next((place for place in order if found[place].stays), None)
-    if last is not None and (most > 1 or found[-1].at - found[last].at < NEAR_S):
-        order.sort(key=lambda place: place != last)
-    parts, left = {}, most or len(found)
-    for place in order[:left]:
-        if left:
-            for_newest = place == last != len(found) - 1
-            parts[place] = _wrapped(found[place].text, room, min(left - for_newest, most, MOST_LINES))
-            left -= len(parts[place])
-    lines: list[tuple[Cell, ...]] = []
-    for place, (text, *rest) in sorted(parts.items()):
-        lines.append(cells(found[place]._replace(text=text), brief(found[place].at, now)))
-        lines += [(Cell(""), Cell(""), Cell(more)) for more in rest]
-    return [Row(str(number), line) for number, line in enumerate(lines)]
-
-
-def _wrapped(text: str, width: int, most: int) -> tuple[str, ...]:
-    """Return a text in up to `most` lines of a positive `width`, parted at a semicolon if the rest then fits."""
-    if most < 2 or not 0 < width < len(text):
-        return (text,)
-    cut = text.rfind("; ", max(len(text) - width - 2, 0), width + 1) + 1 or text.rfind(" ", 0, width + 1)
-    return (text[:cut], *_wrapped(text[cut + 1 :], width, most - 1)) if cut > 0 else (text,)
 
 
 def rows(happenings: Sequence[Happening]) -> list[Row]:

@@ -17,7 +17,7 @@ from coroctl.catalogue.row import Severity
 from coroctl.model import NodeId, NodeStatus
 from coroctl.sources.corolistener.client import NoDaemon
 from coroctl.tui import follower
-from coroctl.tui.presenters import history, incident
+from coroctl.tui.presenters import history, incident, problems
 from coroctl.tui.screens.history import HistoryScreen
 from coroctl.tui.screens.page import Details
 from coroctl_widgets import Band, LiveTable, LogView, Notes, Steps, TimeLines
@@ -64,13 +64,17 @@ def selected(pilot):
     return None if steps.selected is None else steps.steps[steps.selected]
 
 
-def told(past, most=0):
-    return [row.cells[-1].text for row in history.recent(past, NOW, most=most)]
+def told(past, snapshot=None):
+    return [entry.text for entry in history.entries(past, present=snapshot)]
+
+
+def in_sight(past, lines):
+    return [entry.text for _, entry in problems.ordered([], problems.recent(past, NOW, None), lines)[:lines]]
 
 
 def test_a_failover_is_one_line_of_the_overview():
-    rows = history.recent(History(STORY), NOW)
-    during = [row.cells[-1].text for row in rows if FAILOVER.begin - 1 <= row.cells[0].rank <= FAILOVER.begin + 10]
+    entries = history.entries(History(STORY))
+    during = [entry.text for entry in entries if FAILOVER.begin - 1 <= entry.at <= FAILOVER.begin + 10]
     assert during[0] == text.summary(FAILOVER)
     assert set(during) <= {history.entry(one, str).text for one in STORY.incidents}
 
@@ -91,14 +95,9 @@ def test_an_unrelated_event_during_an_incident_keeps_its_line():
     assert told(History(story))[1:] == ["hook/failed", "changed", "machine-stayed", "link/slow"]
 
 
-def test_no_half_of_another_event_follows_the_newest_failure_and_no_stage_of_a_maintenance():
-    later = [Happening(NOW - 9 + one, Severity.INFO, f"event {one} {'word ' * 20}") for one in range(8)]
+def test_the_stages_of_a_maintenance_are_not_listed():
     mark = Happening(NOW, Severity.INFO, "the maintenance record was updated", code="changed/mark")
-    past = History(with_incidents(FAILOVER)._replace(happenings=()), seen=(*later, mark))
-    for most in (8, 9):
-        lines = [row.cells[-1].text for row in history.recent(past, NOW, most=most, width=100)]
-        assert next(line for line in lines if "word" in line).startswith("event")
-        assert mark.text not in lines
+    assert told(History(with_incidents(FAILOVER)._replace(happenings=()), seen=(mark,))) == [text.summary(FAILOVER)]
 
 
 def test_every_symptom_is_an_event():
@@ -110,7 +109,7 @@ def test_a_node_that_has_rejoined_is_not_called_offline_until_the_logs_are_read(
     lasting = FAILOVER._replace(end=None, open=(Step(FAILOVER.begin, "n3", "still-offline", {}),))
     past = History(with_incidents(lasting)._replace(happenings=()))
     for snapshot, is_offline in ((WELL, False), (changed(THREE, WELL, status=NodeStatus.LEFT), True)):
-        assert history.recent(past, NOW, snapshot)[0].cells[-1].text.endswith("still offline") is is_offline
+        assert told(past, snapshot)[0].endswith("still offline") is is_offline
 
 
 def test_names_lose_their_domain_but_a_quoted_reason_does_not():
@@ -165,7 +164,11 @@ def test_a_flapping_cluster_is_read_once_a_minute_and_a_quiet_one_at_once():
 
 def test_later_events_do_not_push_the_newest_failure_off_a_short_list():
     seen = tuple(Happening(NOW - 9 + number, Severity.INFO, f"event {number}") for number in range(5))
-    assert told(History(with_incidents(FAILOVER, LAST), seen=seen), 3) == [text.summary(FAILOVER), "event 3", "event 4"]
+    assert in_sight(History(with_incidents(FAILOVER, LAST), seen=seen), 3) == [
+        "event 4",
+        "event 3",
+        text.summary(FAILOVER),
+    ]
 
 
 async def test_keys_move_through_steps_incidents_and_time():
@@ -378,8 +381,8 @@ def test_a_fault_that_has_healed_without_effects_says_so_and_gives_way():
     story = with_incidents(FAILOVER._replace(steps=(up,), end=up.at, fenced=(), restarted=()))._replace(happenings=())
     assert told(History(story))[0].endswith("; over after 20 s")
     seen = tuple(Happening(NOW, Severity.WARNING, code, code=code) for code in ("quorum/lost", "is-offline", "offline"))
-    assert told(History(story, seen=seen[1:]), 2) == ["is-offline", "offline"]
-    assert told(History(STORY, seen=seen), 2) == ["quorum/lost", "offline"]
+    assert in_sight(History(story, seen=seen[1:]), 2) == ["offline", "is-offline"]
+    assert in_sight(History(STORY, seen=seen), 2) == ["offline", "quorum/lost"]
 
 
 def test_the_total_counts_no_moment_twice_and_says_that_it_lacks_a_running_outage():
