@@ -208,8 +208,10 @@ class HistoryPanels(Vertical):
         """Show the notes up to the cause, the quoted lines, and each further note that leaves a time line."""
         least = next((count for count, note in enumerate(notes, 1) if note.label == "why"), 1)
         reserved = room.take(len(lines_of(notes[:least], self._width)), 1)
+        # Only what a failed agent has written matters more than the time line.
+        for_time_line = 0 if text.agent_lines(shown) else room.take(self._title_lines + 1)
         self._show_quotes(shown, short, room)
-        for_time_line = room.take(self._title_lines + 1)
+        for_time_line = for_time_line or room.take(self._title_lines + 1)
         room.left += reserved
         while len(lines_of(notes, self._width)) > room.left and notes[least:]:
             notes = notes[:-1]

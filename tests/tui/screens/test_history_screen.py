@@ -54,7 +54,7 @@ async def opened(remember=remembered, size=(120, 40), snapshot=WELL, log="nowher
             await pilot.pause()
         feed.say(snapshot)
         await pilot.pause()
-        console.action_open(place)
+        await console.action_open(place)
         await gallery.whole(pilot)
         yield pilot
 

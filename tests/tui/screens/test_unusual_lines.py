@@ -56,8 +56,10 @@ async def test_the_lines_reach_open_details_the_first_screen_and_the_copy_as_tex
         await shows(pilot, "finally")
         assert "lost lease 0" in pilot.app.screen.shown_text()
         await pilot.press("escape", "escape", "h")
-        for words in ("dhclient: lost lease 0", "[b]odd[/b]"):
+        for words in ("dhclient: lost lease 0", "virtual IP "):
             await shows(pilot, words)
+        await pilot.resize_terminal(80, 28)
+        await shows(pilot, "[b]odd[/b]")
         assert not any("\x1b" in strip.text for strip in pilot.app.screen._compositor.render_strips())
         assert len(journals.asked) == 1
 
