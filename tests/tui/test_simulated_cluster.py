@@ -25,10 +25,10 @@ async def test_every_screen_of_the_simulated_demo(tmp_path: Path, monkeypatch: p
         (("enter",), "Services and load of node1 are not available"),
         (("escape", "v"), "backup"),
         (("h",), "PAST"),
-        (("left_square_bracket",), "─ none"),
-        (("i",), "node2 took over"),
+        ((), "─ none"),
+        ((), "node2 took over"),
         (("escape", "c"), "version 5, no errors, no warnings"),
-        (("d",), "the two files are identical"),
+        (("tab", "enter"), "the two files are identical"),
         (("escape", "o"), "simulated.log"),
     )
     with (tmp_path / "simulated.log").open("w", buffering=1) as log:
@@ -37,7 +37,7 @@ async def test_every_screen_of_the_simulated_demo(tmp_path: Path, monkeypatch: p
             for keys, words in walk:
                 await pilot.press(*keys)
                 await shows(pilot, words)
-            assert not {"1", "2", "3", "w"} & set(console.screen.active_bindings)
+            assert [offered.path for offered in console.cluster.logs(None)] == [log.name]
 
 
 @pytest.mark.parametrize("key", [pytest.param("escape", marks=pytest.mark.slow), "ctrl+c"])
