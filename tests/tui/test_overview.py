@@ -220,3 +220,23 @@ def test_the_newest_failure_stays_in_sight_whatever_follows_it(lines, place):
     texts = [item.subject.text for item in problems.ordered([], events, lines)]
     assert texts.pop(place) == failure.text
     assert texts == [event.text for event in reversed(later)]
+
+
+async def test_the_selected_panel_keeps_its_rows_when_something_else_wants_the_room():
+    async with console(Scheduler(), managed.proxmox(16), (80, 24)) as (pilot, _):
+        await gallery.whole(pilot)
+        await pilot.click("#events")
+        await pilot.resize_terminal(60, 18)
+        await pilot.pause()
+        assert (pilot.app.focused.id, pilot.app.focused.parent.size.height > 1) == ("events", True)
+        await pilot.press("!")
+        await pilot.pause()
+        assert (pilot.app.focused.id, pilot.app.focused.parent.size.height > 1) == ("live-log", True)
+
+
+async def test_a_click_on_an_empty_detail_pane_leaves_the_focus_where_it_is():
+    async with console(Engine(), size=(80, 24)) as (pilot, _):
+        await pilot.press("shift+tab", "shift+tab")
+        await pilot.click("#answers")
+        await pilot.pause()
+        assert pilot.app.focused.id == "live-log"

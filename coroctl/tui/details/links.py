@@ -8,6 +8,7 @@ from textual import on
 
 from coroctl.model import NodeId
 from coroctl.tui.details.pane import PanePage
+from coroctl.tui.layout import ROOMY_PANE
 from coroctl.tui.messages import Opened
 from coroctl.tui.presenters import connectivity, details, links, overview
 from coroctl_widgets import Heading, LiveTable, Note, Notes
@@ -69,7 +70,9 @@ class LinksPage(PanePage):
         self._matrix.styles.height = matrix_lines
         self._matrix_title.value = matrix.hidden
         self._findings.show_lines(connectivity.findings(snapshot, view.alarms))
-        self._legend.show_lines(connectivity.legend(matrix))
+        # The legend is the matrix's. On a small page it would leave the user a single link to look at.
+        is_crowded = self.screen.focused is self._links and size.height < ROOMY_PANE
+        self._legend.show_lines(() if is_crowded else connectivity.legend(matrix))
         columns, rows, self._links_title.value = links.table(snapshot, view.samples)
         self._links.set_table(columns, rows)
         if self._links.rows and not self._links.has_focus:

@@ -48,6 +48,8 @@ class VmPanel(Panel):
         snapshot = view.snapshot
         if snapshot.vm_summary is not None:  # VMs do not vanish because the daemon does not answer.
             self._managed = snapshot.vm_summary.managed
+        elif snapshot.has_manager and not snapshot.is_for_corolistener:
+            self._managed = 0
         if not self.wants_list():
             self.vm_list = None  # A list that is no longer read must not pass for the current one.
         shown = (self.vm_list, self.trouble, self._managed, [node.name for node in snapshot.nodes])

@@ -84,6 +84,10 @@ class PanelScreen(NodeActing):
             lines = self.room if height >= HIGH else self.room + 1
             is_open = self._is_open or (self.is_entered and not self.board.is_beside)
             self.board.place(width - (4 if width >= WIDE else 2), lines, is_open=is_open)
+            # A clicked panel does not grow, since its rows would move under the mouse, unless none is in sight.
+            if self._selected and self._selected is not self.board.grown and self._selected.given.height == 1:
+                self.board.grown = self._selected
+                self._make_room()
 
     # Moving between the panels.
 
@@ -111,7 +115,9 @@ class PanelScreen(NodeActing):
         if focused is None or not self.is_running:
             return
         if self.pane in focused.ancestors:
-            if not self.is_entered:
+            if self.subject() is None:  # An empty pane has no title that could show the focus.
+                self.call_next(self.select, self._selected)
+            elif not self.is_entered:
                 self._enter(self.subject())
         else:
             self._selected = next((panel for panel in self.board.panels.values() if panel.table is focused), None)
@@ -120,9 +126,6 @@ class PanelScreen(NodeActing):
             self.pane.turn_to(None)
             for panel in self.board.panels.values():
                 panel.is_selected = panel is self._selected
-            # A click must not move the rows under the mouse, unless the panel had none in sight.
-            if self._selected is not None and self._selected.given.height == 1:
-                self.board.grown = self._selected
         self.show_again()
 
     def _reset_focus(self, widget: Widget, avoiding: list[Widget] | None = None) -> None:  # noqa: ARG002
@@ -168,6 +171,8 @@ class PanelScreen(NodeActing):
         if logged.only_problems:
             self.board.grown = logged
             self._make_room()
+            if self.board.grown is not logged:  # There is no room for both it and the selected panel.
+                self.select(logged)
         else:
             self.select(self._selected)
 
