@@ -13,7 +13,7 @@ from coroctl.tui.follower import WAITING
 from coroctl.tui.presenters import overview
 from coroctl_widgets import Band, LiveTable
 from tests.alarms.build import NOW
-from tests.tui.feeds import ByHand, console_of, recorded
+from tests.tui.feeds import ByHand, console_of, recorded, shows
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -256,9 +256,10 @@ async def test_every_node_says_why_it_has_its_role(console: Console, feed: ByHan
         feed.say(WELL._replace(nodes=nodes, mastership=told))
         await pilot.pause()
         assert console.screen.query_one(Band).value.service == "node2 is master"
-        drawn = [strip.text for strip in console.screen._compositor.render_strips()]
-        assert any("node1" in line and "node2 holds the lease" in line for line in drawn)
-        assert any("node3" in line and "priority 0" in line for line in drawn)
+        await pilot.press("enter")
+        await shows(pilot, "node2 holds the lease")
+        await pilot.press("escape", "end", "enter")
+        await shows(pilot, ": priority 0")
 
 
 async def test_long_names_lose_their_common_end(console: Console, feed: ByHand) -> None:

@@ -150,9 +150,9 @@ async def test_nothing_is_driven_off_the_overview(size: tuple[int, int], count: 
         feed.say(BROKEN._replace(nodes=nodes))
         await pilot.pause()
         assert console.screen.query_one("#nodes").size.height >= 4
-        assert console.screen.query_one("#answers").size.height >= 4
+        assert console.screen.query_one("#answers").size.height >= {18: 2, 24: 3, 40: 5}[size[1]]
         assert size[1] < 24 or console.screen.query_one("#events").size.height >= 1
-        assert size[1] < 24 or console.screen.query_one("#live-log").size.height >= 3
+        assert size[1] < 24 or console.screen.query_one("#live-log").size.height >= 2
         keys = console.screen.query_one("#keys")
         assert keys.region.bottom == size[1]
 

@@ -164,7 +164,7 @@ async def test_a_setting_is_chosen_checked_and_confirmed(stand, typed, setting):
     stand.operator.preflight_result = PREFLIGHT._replace(checks=(Check("file", Verdict.FAIL, "not a switch", True),))
     async with opened(stand, "c", "Change a setting") as pilot:
         pilot.app.cluster.configuration = lambda _: Reading(b"corolistener {\n failback: on\n}\n")
-        await pilot.press("e")
+        await pilot.press("colon", *"setting", "enter")
         stand.feed.say(WELL._replace(configuration=Configuration("file", 9, 9, "ab")))
         await shows(pilot, "1000 (default)")
         await pilot.press(*"failback", "enter")
@@ -181,6 +181,6 @@ async def test_a_setting_is_chosen_checked_and_confirmed(stand, typed, setting):
 
 async def test_read_only_changes_no_setting(stand):
     async with opened(stand, "c", "Loaded on each node", read_only=True) as pilot:
-        await pilot.press("e")
+        await pilot.press("enter")
         pilot.app.action_change_setting()
         assert not pilot.app.screen.is_modal

@@ -166,6 +166,18 @@ async def test_what_happens_under_another_screen_is_shown_afterwards(stage: Stag
         assert any("○ non-member" in line for line in drawn)
 
 
+@pytest.mark.parametrize("key", ["enter", "l"])
+async def test_the_panels_show_nothing_old_after_the_detail_pane_has_covered_them(stage: Stage, key: str) -> None:
+    async with stage.console.run_test(size=(80, 24)) as pilot:
+        await stage.show(pilot, WELL)
+        await shows(pilot, "all 3 online")
+        await pilot.press(key)
+        await stage.show(pilot, changed(THREE, status=NodeStatus.LEFT, role=None), "escape")
+        await shows(pilot, "Nodes ")
+        for words in ("Nodes ━━", "1 offline, 2 online", "○ offline", "n3 went offline"):
+            assert words in text(stage.console)
+
+
 async def test_a_screen_may_be_opened_before_there_are_data(stage: Stage) -> None:
     async with stage.console.run_test(size=(80, 24)) as pilot:
         for key in ("l", "a"):

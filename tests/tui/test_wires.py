@@ -116,7 +116,7 @@ def test_a_link_between_two_other_nodes_comes_first_with_both_addresses() -> Non
 
 def test_the_configuration_of_this_node_and_its_file() -> None:
     def told(snapshot: Snapshot) -> list[str]:
-        return [note.text for note in node.facts(snapshot, snapshot.nodes[0])][3:-1]
+        return [note.text for note in node.facts(snapshot, snapshot.nodes[0])][4:-1]
 
     assert told(WELL) == [
         "version 7 is loaded, the current one",
