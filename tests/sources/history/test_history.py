@@ -246,7 +246,11 @@ def test_who_shuts_a_node_down_does_not_lose_it() -> None:
 def test_a_service_that_is_stopped_by_a_shutdown_is_no_alarm() -> None:
     alarm = record(ONE, 89.9, "alarm", "alert", what="service", detail="web.service has ended (success)")
     assert told(*START, alarm, record(ONE, 90, "node-leaving")) == []
-    assert len(told(*START, alarm)) == 1
+    assert told(*START, alarm) == [
+        "the service failed on node1; still down",
+        "the service does not answer on any node",
+        "node1: the service has stopped or does not respond: web.service has ended (success)",
+    ]
 
 
 def test_a_change_is_told_once_with_its_author() -> None:
