@@ -122,7 +122,7 @@ class HistoryScreen(Page):
 
     def _rebound(self, node: DOMNode, given: BindingsMap, custom: Mapping[str, str]) -> Iterator[tuple[Binding, bool]]:
         """Among incidents and steps, a key that the user gave to History wins over the same key for lists."""
-        names = (binding.id for binding in Binding.make_bindings(HistoryScreen.BINDINGS))
+        names = (binding.id or "" for binding in Binding.make_bindings(HistoryScreen.BINDINGS))
         taken = {key for name in names if name in custom for key in custom[name].split(",")}
         gives_way = node in (self._panels.incidents, self._panels.steps)
         for binding, wins in super()._rebound(node, given, custom):

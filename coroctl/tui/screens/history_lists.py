@@ -62,6 +62,10 @@ class IncidentList(_TimeList):
             self._selected = selected
             self.point_at(str(selected))
 
+    def on_resize(self) -> None:
+        """Show the incidents after the selected one rather than those before it: they are the news."""
+        self._show_from(self._count, keep_cursor=True)
+
 
 def _incident_rows(story: Story, now: float, *, is_wide: bool) -> list[Row]:
     entries = (history.entry(incident, story.past.short) for incident in story.incidents)
