@@ -122,7 +122,8 @@ def test_what_is_said_of_a_node_without_power_and_of_one_without_corolistener(la
         assert (dead.returncode, "it does not answer" in dead.stderr) == (2, True), dead.stderr
         log = answer(lab, "log", "--node", "node3")
         assert "node3 does not send its log: it does not answer" in log.stderr
-        [_, seen] = visit(lab, "node1", ("", "node3"), ("G enter", "In the cluster|no data:|it does not answer"))
+        to_host = (("", "node3"), ("G enter", "node ID 3"), ("end", "no data:|it does not answer"))
+        *_, seen = visit(lab, "node1", *to_host)
         assert re.search(r"host +no data: (last heartbeat [\d a-z]+ ago; )?it does not answer \(10\.77\.", seen)
         for said in (dead.stderr, log.stderr, seen):
             assert "Connect call failed" not in said
