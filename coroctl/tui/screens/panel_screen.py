@@ -226,6 +226,8 @@ class PanelScreen(NodeActing):
 
     async def action_page(self, name: str, node: Node | None = None) -> None:
         """Open one of a node's pages; that of the selected node by default."""
+        if not self.pane.is_attached:  # An earlier key has ended the console, or has closed this cluster.
+            return
         if self._view is None or (name == self.pane.page_name and node is None and self.is_entered):
             return
         node = node or (self._entered if isinstance(self._entered, Node) else self.chosen())
