@@ -166,7 +166,7 @@ async def _demo() -> None:
             await pilot.pause(3)
             taken["demo-what-if"] = console.export_screenshot(title=title)
             await pilot.resize_terminal(120, 44)
-            await pilot.press("h", "left_square_bracket", "tab", "down")
+            await pilot.press("h", "tab", "down")
             await shows(pilot, "─ none")
             taken["demo-history"] = console.export_screenshot(title=title)
             await pilot.press("escape")

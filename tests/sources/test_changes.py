@@ -126,6 +126,11 @@ def test_alarms_come_and_go() -> None:
     assert (Severity.CRITICAL, "state lost") in events_between(None, damaged)
 
 
+def test_an_alarm_is_not_resolved_by_a_new_detail() -> None:
+    first, second = (with_told(alarms=(Trouble("it has stopped", f"restart {count} of 2"),)) for count in (1, 2))
+    assert events_between(first, second) == []
+
+
 def test_an_alarm_ends_with_the_names_of_its_nodes() -> None:
     raised = with_told(alarms=(Trouble("a member did not store the new configuration", "1", code="NOT_STAGED"),))
     assert events_between(raised, with_told()) == [

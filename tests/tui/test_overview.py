@@ -109,7 +109,7 @@ async def test_the_answers_follow_the_focus_and_hidden_alarms_are_counted():
     snapshot = managed.proxmox()
     snapshot = snapshot._replace(nodes=(*snapshot.nodes[:2], snapshot.nodes[2]._replace(status=NodeStatus.LEFT)))
     async with console(Scheduler(), snapshot, (80, 24)) as (pilot, _):
-        await shows(pilot, f"{len(view(snapshot).alarms)} problems now")
+        await shows(pilot, f"{len(view(snapshot).alarms) - 1} other problem")
         await pilot.press("tab")
         await shows(pilot, "mail-11 ──")
 

@@ -188,11 +188,17 @@ def _mastership(before: Snapshot, after: Snapshot) -> Found:
     if old is None and any(gap.what in GAPS for gap in before.gaps):  # else it was not asked yet, or has just started
         yield "source-back", {"program": "corolistener"}
     alarms, warnings = (old.alarms, old.warnings) if old else ((), ())
-    yield from (("raised", {"alarm": _alarm(after, one), "recorded": True}) for one in new.alarms if one not in alarms)
-    yield from (("resolved", {"alarm": _alarm(after, one)}) for one in alarms if one not in new.alarms)
+    yield from (("raised", {"alarm": _alarm(after, alarm), "recorded": True}) for alarm in _only_in(new.alarms, alarms))
+    yield from (("resolved", {"alarm": _alarm(after, alarm)}) for alarm in _only_in(alarms, new.alarms))
     for one in new.warnings:
         if one not in warnings:
             yield "raised/warning", {"alarm": one.text, "recorded": one.code in _RECORDED}
+
+
+def _only_in(alarms: tuple[Trouble, ...], others: tuple[Trouble, ...]) -> list[Trouble]:
+    """Return the alarms that the others lack. One whose detail changes, as with each restart, has not ended."""
+    known = {alarm._replace(about="", nodes=()) for alarm in others}
+    return [alarm for alarm in alarms if alarm._replace(about="", nodes=()) not in known]
 
 
 def _alarm(snapshot: Snapshot, alarm: Trouble) -> str:

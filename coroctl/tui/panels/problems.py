@@ -39,7 +39,7 @@ class ProblemPanel(Panel):
         if self._shown != (view.history, day_of(view.now)):
             self._shown = (view.history, day_of(view.now))
             self._events = problems.recent(view.history, view.now, view.snapshot)
-        self._count = (Note(f"{plural(len(view.alarms), 'problem')} now", Tone.WARN),) if view.alarms else ()
+        self._count = (Note(plural(len(self._alarms), "other problem"), Tone.WARN),) if self._alarms else ()
 
     @property
     def needed(self) -> int:
