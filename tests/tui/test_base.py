@@ -53,7 +53,7 @@ async def test_the_screen_is_saved_as_picture_and_text(stage: Stage, tmp_path: P
         assert svg.read_text().startswith("<svg")
         lines = svg.with_suffix(".txt").read_text().splitlines()
         assert len(lines) == 24
-        assert "VMmanager" in lines[0]
+        assert "VMmanager" in lines[4]
         assert any(line.split()[:2] == ["n1", "★"] for line in lines)
 
 

@@ -197,6 +197,14 @@ async def test_the_matrix_leads_to_its_nodes(stage: Stage) -> None:
         assert pilot.app.focused.id == "nodes"
 
 
+async def test_tab_brings_the_links_into_sight_on_the_smallest_terminal(stage: Stage) -> None:
+    async with stage.console.run_test(size=(60, 18)) as pilot:
+        await stage.show(pilot, BROKEN, "l", "tab")
+        await shows(pilot, "○ DOWN")
+        await pilot.press("tab")
+        await shows(pilot, "one-way network fault")
+
+
 async def test_a_node_that_leaves_the_configuration(stage: Stage) -> None:
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, "G", "enter")

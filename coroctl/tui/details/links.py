@@ -8,7 +8,6 @@ from textual import on
 
 from coroctl.model import NodeId
 from coroctl.tui.details.pane import PanePage
-from coroctl.tui.layout import ROOMY_PANE
 from coroctl.tui.messages import Opened
 from coroctl.tui.presenters import connectivity, details, links, overview
 from coroctl_widgets import Heading, LiveTable, Note, Notes
@@ -25,7 +24,7 @@ if TYPE_CHECKING:
 MARGINS = 2
 """Cells left of a table's columns."""
 LEAST_LINKS = 6
-"""The lines that a long table of links keeps when the events are shown."""
+"""The lines that a long table of links keeps beside the notes and the events."""
 LEAST_EVENTS = 6
 """The lines that the events need, with their title."""
 
@@ -69,16 +68,18 @@ class LinksPage(PanePage):
         matrix_lines = min(self._matrix.needed, max(size.height // 2 - 2, 4))
         self._matrix.styles.height = matrix_lines
         self._matrix_title.value = matrix.hidden
-        self._findings.show_lines(connectivity.findings(snapshot, view.alarms))
-        # The legend is the matrix's. On a small page it would leave the user a single link to look at.
-        is_crowded = self.screen.focused is self._links and size.height < ROOMY_PANE
-        self._legend.show_lines(() if is_crowded else connectivity.legend(matrix))
+        findings = connectivity.findings(snapshot, view.alarms)
+        legend = connectivity.legend(matrix)
+        for_links = size.height - matrix_lines - len(lines_of((*findings, *legend), size.width)) - 3
+        # The matrix's notes give way while the user is in the links, which they could push off a small page.
+        is_crowded = self.screen.focused is self._links and for_links < LEAST_LINKS
+        self._findings.show_lines(() if is_crowded else findings)
+        self._legend.show_lines(() if is_crowded else legend)
         columns, rows, self._links_title.value = links.table(snapshot, view.samples)
         self._links.set_table(columns, rows)
         if self._links.rows and not self._links.has_focus:
             self._links.move_to(self._links.rows[0].key)  # A new fault must be in sight.
-        notes = len(lines_of((*self._findings.value, *self._legend.value), size.width))
-        self._show_events(view, size.height - matrix_lines - notes - 3)
+        self._show_events(view, for_links)
         self.call_after_refresh(self._show_path)
 
     def _show_events(self, view: View, lines: int) -> None:

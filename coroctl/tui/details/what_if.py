@@ -14,7 +14,7 @@ from coroctl.model import NodeId, NodeStatus, label
 from coroctl.tui.details.pane import PanePage
 from coroctl.tui.keymap import unbound
 from coroctl.tui.presenters import overview, what_if
-from coroctl.tui.screens.page import key_of
+from coroctl.tui.screens.page import hints, key_of
 from coroctl_widgets import Heading, LiveTable, Note, Notes, Tone
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ class WhatIfPage(PanePage):
         self._answers = self._forecaster.ask(self._owner, snapshot, wanted, self._show_again)
         self._show_failures(view, self._answers.get(question))
         self._failures.styles.height = min(self._failures.needed, max(size.height * 2 // 5, 5))
-        self._show_forecast(snapshot, self._answers.get(question))
+        self._show_forecast(snapshot, self._answers.get(question), size.width)
         self._show_switch_off(snapshot, listed, len(online))
 
     def _show_failures(self, view: View, answer: what_if.Answer) -> None:
@@ -113,12 +113,15 @@ class WhatIfPage(PanePage):
         if self._first is not None and table.move_to(str(self._first)):
             self._first = None
 
-    def _show_forecast(self, snapshot: Snapshot, answer: what_if.Answer) -> None:
+    def _show_forecast(self, snapshot: Snapshot, answer: what_if.Answer, width: int) -> None:
         noticed, assumed = what_if.sentences(snapshot, answer)
         if self._question == Question():
             noticed = (Note(what_if.nothing_ticked(snapshot), Tone.DIM),)
         word, age = what_if.outcome(answer), self._forecaster.age([self._question])
-        self._noticed_title.value = (Note(age and f"{age}   ", Tone.DIM), Note(word.text, word.tone))
+        outcome = (Note(age and f"{age}   ", Tone.DIM), Note(word.text, word.tone))
+        room = width - len(self._noticed_title.title) - sum(len(note.text) for note in outcome) - len("   ")
+        to_scroll = () if self._owner.focused is self._page else hints(self._owner, {"next-part": "More"}, room)
+        self._noticed_title.value = (*outcome, Note("   "), *to_scroll) if to_scroll else outcome
         self._noticed.value = noticed
         self._assumed_title.display = bool(assumed)
         self._assumed.show_lines(assumed)

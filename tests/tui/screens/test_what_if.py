@@ -183,6 +183,7 @@ async def test_ticking_copying_and_the_way_to_a_switchover():
     async with console(engine, size=(80, 24)) as (pilot, _):
         await pilot.press("w")
         await shows(pilot, "495 more restart on n2")
+        await shows(pilot, "Tab More")
         await pilot.press("tab", "pagedown")
         await shows(pilot, "Switchover only, to n2")
         assert "a forecast, nothing is changed" in seen(pilot)
