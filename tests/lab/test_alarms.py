@@ -85,7 +85,7 @@ def test_a_one_way_cut_is_named_by_who_sees_both_ends(lab: Lab) -> None:
 
 def visit(lab: Lab, name: str, *steps: tuple[str, str]) -> list[str]:
     """The console on a node: (keys, words to wait for), and each time the screen."""
-    command = [*node.enter(lab.plan, lab.plan.node(name)), sys.executable, str(VISIT), "100", "40"]
+    command = [*node.enter(lab.plan, lab.plan.node(name)), sys.executable, str(VISIT), "100", "60"]
     said = "".join(f"{keys}; {words}\n" for keys, words in steps)
     done = subprocess.run(command, input=said, capture_output=True, text=True, check=True, timeout=120)
     return [json.loads(line) for line in done.stdout.splitlines()]
@@ -122,8 +122,7 @@ def test_what_is_said_of_a_node_without_power_and_of_one_without_corolistener(la
         assert (dead.returncode, "it does not answer" in dead.stderr) == (2, True), dead.stderr
         log = answer(lab, "log", "--node", "node3")
         assert "node3 does not send its log: it does not answer" in log.stderr
-        to_host = (("", "node3"), ("G enter", "node ID 3"), ("end", "no data:|it does not answer"))
-        *_, seen = visit(lab, "node1", *to_host)
+        [_, seen] = visit(lab, "node1", ("", "node3"), ("G enter", "node ID 3|no data:|it does not answer"))
         assert re.search(r"host +no data: (last heartbeat [\d a-z]+ ago; )?it does not answer \(10\.77\.", seen)
         for said in (dead.stderr, log.stderr, seen):
             assert "Connect call failed" not in said
