@@ -43,7 +43,7 @@ def explain(screen: Overview, view: View, subject: Subject | None) -> None:
         return
     host = screen.host.notes if screen.host is not None else ()
     known = details.Known(forecasts, board.vms.vm_list, board.vms.trouble, host, board.logged.lines if host else ())
-    said = details.explain(view, subject, known, is_entered=is_entered)
+    said = details.explain(view, subject, known, is_entered=is_entered, is_brief=is_brief)
     brief = [note for note in said.brief if not is_thrifty or note.label not in ("If it fails", "Runs")]
     pane.text.show([Section(answers=brief)] if is_brief else said.sections, is_brief=is_brief)
     age = screen.forecaster.age(own)

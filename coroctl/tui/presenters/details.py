@@ -52,13 +52,16 @@ class Explanation(NamedTuple):
     """What Enter opens from there, other than the menu of actions."""
 
 
-def explain(view: View, subject: Subject, known: Known, *, is_entered: bool) -> Explanation:
-    """Return the present state of a subject. What keeps changing is added only while the pane `is_entered`."""
+def explain(view: View, subject: Subject, known: Known, *, is_entered: bool, is_brief: bool = False) -> Explanation:
+    """Return the present state of a subject. What keeps changing is added only while the pane `is_entered`.
+
+    `is_brief`: the sections will not be shown, and may be left out.
+    """
     match subject:
         case ClusterVerdict():
             return _of_cluster(view)
         case Node():
-            return _of_node(view, subject, known, is_entered=is_entered)
+            return _of_node(view, subject, known, is_entered=is_entered, is_brief=is_brief)
         case workloads.Workload():
             return _of_resource(view, subject)
         case VmView():
@@ -119,11 +122,14 @@ def _of_alarm(view: View, selected: Alarm) -> Explanation:
     return Explanation("Problem", notes, [_in_full(view, alarm)], _helps(view, next_step(alarm)))
 
 
-def _of_node(view: View, selected: Node, known: Known, *, is_entered: bool) -> Explanation:
+def _of_node(view: View, selected: Node, known: Known, *, is_entered: bool, is_brief: bool) -> Explanation:
     snapshot = view.snapshot
     if (node := snapshot.node(selected.nodeid)) is None:
         return _gone(label(selected), f"node {selected.nodeid} is no longer in the configuration")
     notes = answers.of_node(view, node, known.forecasts, None if known.vm_trouble else known.vm_list)
+    in_brief = answers.in_brief(view, node, notes)
+    if is_brief:
+        return Explanation(label(node), in_brief)
     own_alarms = answers.concerning(view, node)
     below = ("Error", "Problem", "Next") if own_alarms else ()
     sections = [
@@ -139,7 +145,7 @@ def _of_node(view: View, selected: Node, known: Known, *, is_entered: bool) -> E
             Section("Host", known.host),
             Section(f"Log of {label(node)}", [Note(line.text, label=brief(line.place, view.now)) for line in lines]),
         ]
-    return Explanation(label(node), answers.in_brief(view, node, notes), sections)
+    return Explanation(label(node), in_brief, sections)
 
 
 def _of_resource(view: View, selected: workloads.Workload) -> Explanation:

@@ -17,6 +17,7 @@ from coroctl.tui.messages import CommandsWanted, ShellWanted, Wanted
 from coroctl.tui.offers import offers
 from coroctl.tui.presenters.band import headline
 from coroctl.tui.screens.copying import CopyingScreen
+from coroctl.tui.terminal.compositor import LineCompositor
 from coroctl_widgets import Band, Keys, Note, Notes, Tone
 from coroctl_widgets.band import Form
 from coroctl_widgets.tabs import Tab, TabBar
@@ -108,6 +109,7 @@ class Page(CopyingScreen[None]):
 
     def __init__(self, view: View | None) -> None:
         super().__init__()
+        self._compositor = LineCompositor()
         self._view = view
         # Widgets are kept, not queried: a last update may arrive while the screen is being removed.
         self.band = Band(id="band")
