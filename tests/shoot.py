@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from coroctl.control.access.local import LocalCluster
 from coroctl.tui.app import Console
 from coroctl.tui.profile import Profile
+from coroctl_widgets import Band
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot
@@ -49,7 +50,15 @@ def tell(what: object) -> None:
 
 
 def shows(console: Console, words: str) -> bool:
-    return any(words in strip.text for strip in console.screen._compositor.render_strips())
+    verdicts = [band.value.word for band in console.screen.query(Band)]  # Large letters are no text.
+    return words in verdicts or any(words in strip.text for strip in console.screen._compositor.render_strips())
+
+
+async def wait_for(console: Console, pilot: Pilot[None], words: str) -> None:
+    end = time.monotonic() + 90
+    while not shows(console, words):
+        assert time.monotonic() < end, "\n".join(strip.text for strip in console.screen._compositor.render_strips())
+        await pilot.pause(LOOK_S)
 
 
 async def settle(console: Console, pilot: Pilot[None]) -> None:
@@ -80,9 +89,7 @@ async def serve(console: Console, pilot: Pilot[None]) -> None:
                 tell(film.frames if film is not None else [])
                 film = None
             case awaited if awaited.startswith("until "):
-                words = awaited.removeprefix("until ")
-                while not shows(console, words):
-                    await pilot.pause(LOOK_S)
+                await wait_for(console, pilot, awaited.removeprefix("until "))
                 await pilot.pause(SETTLE_S)
                 tell(console.export_screenshot(title=TITLE))
             case "settled":
@@ -100,8 +107,7 @@ async def main() -> None:
     os.environ["COLORTERM"] = "truecolor"
     console = Console(LocalCluster(), profile=Profile(theme=sys.argv[3]))
     async with console.run_test(size=(int(sys.argv[1]), int(sys.argv[2]))) as pilot:
-        while not shows(console, sys.argv[4]):
-            await pilot.pause(0.05)
+        await wait_for(console, pilot, sys.argv[4])
         tell("watching")
         await serve(console, pilot)
 

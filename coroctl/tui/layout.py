@@ -58,7 +58,7 @@ def share(room: int, wanted: Heights, grown: str = "", *, vms_are_urgent: bool =
         ("resources", 2, 10),
         ("map", ALL, ALL),
         ("gaps", ALL, ALL),
-        ("details", 6, ALL),
+        ("details" if room > ROOMY_PANE else "", 6, ALL),
         ("nodes", 1, 10),
         ("problems", 2, 6),
         ("lanes", ALL, ALL),

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.message import Message
 
 from coroctl_widgets.line_widget import LineWidget, Piece, Tone
+from coroctl_widgets.look import MARKED
 from coroctl_widgets.text import cells, neutral
 
 if TYPE_CHECKING:
@@ -29,7 +30,7 @@ def tab_pieces(tab: Tab, current: str) -> Line:
     key = f" {tab.key}" if tab.key else ""
     label = f" {neutral(tab.label)} "
     if tab.name == current:
-        return (Piece(key + label, ("fill-press",)), Piece(" "))
+        return (Piece(key + label, (Tone.PRESS.value, MARKED)), Piece(" "))
     return (Piece(key, (Tone.PRESS.value,)), Piece(label), Piece(" "))
 
 

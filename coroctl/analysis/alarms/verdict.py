@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 
 from coroctl.analysis.alarms import pause
 from coroctl.analysis.alarms.alarm import Alarm, Kind, nobody_serves, serves
+from coroctl.analysis.alarms.cluster import is_cut_off
 from coroctl.analysis.alarms.work import Progress, progress
 from coroctl.analysis.margin import can_lose
 from coroctl.catalogue.alarms.row import Impact
@@ -64,13 +65,17 @@ class ClusterVerdict(NamedTuple):
     """The planned work that is on time, unless a fault matters more. `state` stays DOWN while no node serves."""
     can_wait: bool = False
     """Whether it is too early to show `next` to a person."""
+    is_cut_off: bool = False
+    """Whether nodes that are out of reach may be serving. `state` stays DOWN, on which monitoring relies."""
 
     def __str__(self) -> str:
         return ", ".join(filter(None, (self.word, self.reason)))
 
     @property
     def word(self) -> str:
-        """The state, unless the master role is being moved on purpose."""
+        """The state, unless the master role is being moved on purpose, or an outage is not known for sure."""
+        if self.is_cut_off and self.state is State.DOWN:
+            return State.NO_QUORUM.value
         return self.work.word if self.work and self.work.switches else self.state.value
 
     @property
@@ -102,6 +107,7 @@ _SCREENS: Final = {
 def judge(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
     """Return the verdict. `alarms`: those of the snapshot, the worst first."""
     verdict = _without_work(snapshot, alarms)._replace(can_wait=bool(alarms) and alarms[0].is_early)
+    verdict = verdict._replace(is_cut_off=is_cut_off(snapshot))
     work = progress(snapshot, is_green=verdict.state is State.SERVING)
     if work is None or not snapshot.quorate or any(one.impact is Impact.OUTAGE for one in alarms):
         return verdict

@@ -88,12 +88,16 @@ def _error(view: View, node: Node) -> list[Note]:
 
 
 def in_brief(view: View, node: Node, notes: Sequence[Note]) -> list[Note]:
-    """Return the answers that add something to the band and to the list of problems."""
+    """Return the answers that add something to the band, to the node's row and to the list of problems."""
     in_band = band.shown_alarm(view)
     quoted = error_of(in_band, view.service_errors) if in_band else None
     is_listed = any(alarm.code != "link" for alarm in concerning(view, node))
+    is_in_maintenance = node.maintenance is not None and shown_role(view.snapshot, node) is Role.SUSPENDED
+    is_in_row = is_in_maintenance or known_state(view.snapshot, node) in (Standing.OFFLINE, Standing.FENCED)
 
     def is_news(note: Note) -> bool:
+        if note.label == "Role":
+            return not is_in_row
         if note.label == "Problem":
             return not is_listed and note.tone is not Tone.DIM
         return note.label != "Next" and (quoted is None or note.text != quoted.text)

@@ -131,20 +131,23 @@ def _of_node(view: View, selected: Node, known: Known, *, is_entered: bool, is_b
     if is_brief:
         return Explanation(label(node), in_brief)
     own_alarms = answers.concerning(view, node)
+    facts = node_facts.facts(snapshot, node)
+    if not is_entered:  # The node's row, its alarms and its incidents are on the screen already.
+        advice = [Note(alarm.todo, label="Next") for alarm in own_alarms[:1] if not alarm.is_early]
+        _state, *others = facts
+        sections = [Section(answers=[*in_brief, *advice]), Section("In the cluster", others)]
+        return Explanation(label(node), in_brief, sections)
     below = ("Error", "Problem", "Next") if own_alarms else ()
+    columns, rows, _ = links.table(snapshot, view.samples, node.nodeid)
+    lines = [line for line in known.log if line.who == label(node)][-MOST_LINES:]
     sections = [
         Section(answers=[note for note in notes if note.label not in below]),
         *(_in_full(answers.errors_of(view, node), alarm) for alarm in own_alarms),
-        Section("In the cluster", (*node_facts.facts(snapshot, node), *node_facts.incidents(view, node))),
+        Section("In the cluster", (*facts, *node_facts.incidents(view, node))),
+        Section("Links", () if rows else [Note(links.no_links(snapshot), Tone.DIM)], columns=columns, rows=rows),
+        Section("Host", known.host),
+        Section(f"Log of {label(node)}", [Note(line.text, label=brief(line.place, view.now)) for line in lines]),
     ]
-    if is_entered:
-        columns, rows, _ = links.table(snapshot, view.samples, node.nodeid)
-        lines = [line for line in known.log if line.who == label(node)][-MOST_LINES:]
-        sections += [
-            Section("Links", () if rows else [Note(links.no_links(snapshot), Tone.DIM)], columns=columns, rows=rows),
-            Section("Host", known.host),
-            Section(f"Log of {label(node)}", [Note(line.text, label=brief(line.place, view.now)) for line in lines]),
-        ]
     return Explanation(label(node), in_brief, sections)
 
 

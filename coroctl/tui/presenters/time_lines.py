@@ -84,7 +84,7 @@ def present(view: View) -> Present:
 
 
 def _service_mark(view: View) -> Mark | None:
-    if view.verdict.state is State.UNKNOWN:
+    if view.verdict.state is State.UNKNOWN or (view.verdict.is_cut_off and view.snapshot.is_for_corolistener):
         return None
     if view.snapshot.quorate and not view.snapshot.is_for_corolistener:
         return Mark.WELL  # The lane shows quorum, even if a resource is down.
