@@ -35,6 +35,22 @@ def test_it_is_not_cut_off_if_it_knows_why_a_needed_vote_is_missing(known):
     assert alarms(changed(TWO, alone(), **known), NOW)[0].text.startswith("n1 has no quorum")
 
 
+@pytest.mark.parametrize(
+    ("flags", "needed", "key", "may_serve"),
+    [
+        (("AutoTieBreaker",), 2, "quorum/cut-off", True),
+        (("2Node", "WaitForAll"), 1, "quorum/wait-for-all", True),
+        ((), 2, "quorum/offline", False),
+    ],
+)
+def test_the_other_half_may_serve_if_an_option_gives_it_quorum(flags, needed, key, may_serve):
+    snapshot = alone(None)
+    quorum = snapshot.quorum._replace(expected=2, highest_expected=2, needed=needed, flags=flags)
+    snapshot = snapshot._replace(nodes=snapshot.nodes[:2], quorum=quorum)
+    assert [alarm.finding.key for alarm in alarms(snapshot, NOW)] == [key]
+    assert ("may be serving" in headline(view_of(snapshot)).service) == may_serve
+
+
 def test_it_says_so_before_corosync_drops_the_others():
     snapshot = reporting((1, 2, 0), (1, 2, 1), (1, 3, 0), (1, 3, 1), silent=(2, 3))._replace(mastership=VACANT)
     for node in (TWO, THREE):

@@ -89,7 +89,15 @@ def is_cut_off(snapshot: Snapshot) -> bool:
     possible = sum(1 if node.votes is None else node.votes for node in unknown)
     if snapshot.qdevice and not snapshot.qdevice.casts_vote:
         possible += snapshot.qdevice.votes
-    return bool(unknown) and snapshot.quorum.present < snapshot.quorum.needed <= possible
+    if not unknown:
+        return False
+    vote = snapshot.quorum
+    if snapshot.mastership is None:  # corolistener's lease needs a majority, whatever corosync's options allow.
+        if "AutoTieBreaker" in vote.flags and vote.present <= vote.expected // 2 <= possible:
+            return True
+        if "2Node" in vote.flags and "WaitForAll" in vote.flags:
+            return True  # This node has restarted and waits for the other, which keeps its quorum alone.
+    return vote.present < vote.needed <= possible
 
 
 def allowing_for_maintenance(snapshot: Snapshot, every: Sequence[Finding]) -> list[Finding]:
