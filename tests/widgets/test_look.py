@@ -65,5 +65,5 @@ def test_a_reversed_row_has_no_coloured_ground() -> None:
 
 def test_signs_of_old_terminals() -> None:
     assert signs("xterm-256color", "de_DE.UTF-8") == {}
-    assert "○ ★ ▌▁▃▓█".translate(signs("linux", "")) == "o ♦ >_.▒█"
+    assert "○ ★ ▌▁▃▓█ ━─".translate(signs("linux", "")) == "o ♦ >_.▒█ =─"
     assert "● ━╌┃ 名 é".translate(signs("xterm", "C")) == "* =.| ?? ?"

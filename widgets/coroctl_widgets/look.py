@@ -95,8 +95,8 @@ def _signs(before: str, after: str) -> dict[int, str]:
     return {ord(sign): other for sign, other in zip(before, after, strict=True)}
 
 
-_CONSOLE: Final = _signs("○★‖▌▁▂▃▄▅▆▇▀▓", "o♦║>__..--==▒")
-"""The fonts of the Linux console lack these signs."""
+_CONSOLE: Final = _signs("○★‖▌▁▂▃▄▅▆▇▀▓━", "o♦║>__..--==▒=")
+"""The fonts of the Linux console lack these signs, or draw a heavy line like a thin one."""
 _ASCII: Final = _signs("●○★‖▸·▌─━╌│┃╳×█░▒▓╭╮╰╯…›»▲▼▶↑↓←→▁▂▃▄▅▆▇▀–", "*oM|>.>-=.||xx#.:%++++~>>^v>^v<>__..--==-")
 
 
