@@ -100,6 +100,8 @@ class FailedRun(NamedTuple):
     since: float
     until: float
     """The error was logged between these times."""
+    began: float
+    """When systemd has logged the start. With Type=simple, the process may have spoken before that."""
 
 
 class UnitError(NamedTuple):
@@ -129,14 +131,14 @@ def last_error(entries: Sequence[Entry]) -> UnitError | None:
     output = [
         entry._replace(text=line)
         for entry in entries
-        if entry.step is None and entry.unit == failure.unit and entry.run in ("", failure.run)
-        if run.since <= entry.at <= run.until
+        if entry.step is None and entry.unit == failure.unit and run.since <= entry.at <= run.until
+        if entry.run == failure.run or (not entry.run and entry.at >= run.began)
         for line in entry.text.splitlines()
     ]
     # A process that first speaks after the failure cleans up, as ExecStopPost= does, and has errors of its own.
     if earlier := {line.pid for line in output if line.at <= failure.at}:
         output = [line for line in output if line.pid in earlier]
-    text = _own_error(output, failure) or failure.text
+    text = _own_error(output, failure) or _reason_of_systemd(entries, run)
     text = _TAG.sub("", _STAMP.sub("", " ".join(text.split()))).removeprefix(f"{failure.unit}: ")
     return UnitError(failure.at, failure.unit, plain(text)[:MOST_TEXT])
 
@@ -162,7 +164,21 @@ def _failed(run: Sequence[Entry]) -> FailedRun | None:
     if ending is None or ending.step is Step.STOP:
         return None
     began = run[0].at if run[0].step is Step.START else 0.0
-    return FailedRun(ending, max(began, ending.at - LAST_WORDS_S), ending.at + LAG_S)
+    return FailedRun(ending, ending.at - LAST_WORDS_S, ending.at + LAG_S, began)
+
+
+def _reason_of_systemd(entries: Iterable[Entry], run: FailedRun) -> str:
+    """Return the message about the failure, or the one that explains it, as for a missing EnvironmentFile=."""
+    failure = run.failure
+    if not failure.text.endswith(("result 'resources'.", "result 'protocol'.")):
+        return failure.text
+    reasons = [
+        entry
+        for entry in entries
+        if entry.step is Step.OTHER and entry.run == failure.run and run.since <= entry.at <= failure.at
+        if _ERROR.search(entry.text) and "ignoring" not in entry.text.lower()
+    ]
+    return min(reasons, key=lambda entry: entry.priority, default=failure).text
 
 
 def _own_error(output: Sequence[Entry], failure: Entry) -> str:

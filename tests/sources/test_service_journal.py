@@ -5,6 +5,7 @@ services.json.gz is the output of journalctl 252 for real units, among them ngin
 
 import gzip
 import json
+from contextlib import closing
 from fnmatch import fnmatch
 from pathlib import Path
 
@@ -38,6 +39,11 @@ ACCESS = '10.0.0.9 - - "GET /fatal/error HTTP/1.1" 500 5'
         ("skipped", "/bin/cat: /etc/app.ini: No such file"),
         ("silent", "Main process exited, code=exited, status=3"),
         ("killed", "Main process exited, code=killed, status=9/KILL"),
+        ("nodir", "Failed at step CHDIR spawning /bin/sleep: No such file or directory"),
+        ("noenv", "Failed to load environment files: No such file or directory"),
+        ("pidfile", "Can't open PID file /run/nope.pid"),
+        ("reloaded-crashed", "fatal: no space"),
+        ("reloaded", None),
         ("stopped", None),
         ("repaired", None),
     ],
@@ -109,6 +115,15 @@ def test_which_error_belongs_to_an_alarm(finding, node):
     errors = {number: ServiceError(number, float(number), APP, "wrong") for number in (1, 2)}
     alarm = Alarm(Severity.CRITICAL, Kind.SERVICE, "", "", finding.node, finding=finding)
     assert error_of(alarm, errors.values()) == errors.get(node)
+
+
+def test_journalctl_gets_no_colours_from_the_environment(monkeypatch):
+    monkeypatch.setenv("SYSTEMD_COLORS", "1")
+    monkeypatch.setattr(journal, "FOLDERS", ())
+    monkeypatch.setattr(journal, "_JOURNALCTL", ("sh", "-c", "echo $SYSTEMD_COLORS", "journalctl"))
+    journalctl = journal.OwnJournalctl()
+    with closing(journalctl.follow([], "")) as follower:
+        assert journalctl.read([]) == follower.read(30) == b"0\n"
 
 
 class FakeJournalctl:

@@ -132,7 +132,9 @@ class OwnJournalctl:
 
     def read(self, arguments: Sequence[str]) -> bytes:
         command = [*_JOURNALCTL, *arguments]
-        return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False).stdout
+        return subprocess.run(
+            command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, env=_environment(), check=False
+        ).stdout
 
     def follow(self, arguments: Sequence[str], cursor: str, most: int = 0) -> _Child:  # noqa: ARG002 - the pipe limits it
         # Otherwise --follow shows only this boot, and in a container a sandboxed service sees the host's boot ID.
@@ -145,7 +147,7 @@ class OwnJournalctl:
 
 class _Child:
     def __init__(self, command: Sequence[str]) -> None:
-        self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, env=_environment())
 
     def read(self, timeout_s: float) -> bytes | None:
         pipe = self._process.stdout
@@ -157,6 +159,11 @@ class _Child:
     def close(self) -> None:
         self._process.kill()
         self._process.communicate()
+
+
+def _environment() -> dict[str, str]:
+    """A user's SYSTEMD_COLORS=1 would put escape sequences into a pipe, too, even within JSON."""
+    return {**os.environ, "SYSTEMD_COLORS": "0"}
 
 
 def service_units() -> list[str]:

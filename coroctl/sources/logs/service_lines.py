@@ -18,7 +18,9 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
     from datetime import tzinfo
 
-_FIELDS: Final = "MESSAGE,MESSAGE_ID,PRIORITY,JOB_TYPE,UNIT,INVOCATION_ID,_PID,_SYSTEMD_UNIT,_SYSTEMD_INVOCATION_ID"
+_FIELDS: Final = (
+    "MESSAGE,MESSAGE_ID,PRIORITY,COMMAND,JOB_TYPE,UNIT,INVOCATION_ID,_PID,_SYSTEMD_UNIT,_SYSTEMD_INVOCATION_ID"
+)
 AS_JSON: Final = "--quiet", "--output=json", f"--output-fields={_FIELDS}"
 SERVICE_LINE: Final = re.compile(
     r"(?:[^|]{1,260}\| )?\d{4}-[\dT:.+-]+ (?P<unit>\S+\.(?:service|target|mount|socket|timer|path|automount|swap))"
@@ -26,6 +28,8 @@ SERVICE_LINE: Final = re.compile(
 )
 _TOO_LONG: Final = "(journalctl --all shows this long message)"
 _PROCESS_EXIT: Final = "98e322203f7a4ed290d09fe03c09fe15"
+_RELOADS: Final = "ExecReload", "ExecRemount"
+"""A unit keeps running if one of these commands fails."""
 _STEPS: Final = {
     "d9b373ed55a64feb8242e02dbe79a49c": Step.FAILURE,  # SD_MESSAGE_UNIT_FAILURE_RESULT
     "0e4284a0caca4bfc81c0bb6786972673": Step.SKIP,  # SD_MESSAGE_UNIT_SKIPPED
@@ -71,7 +75,7 @@ def _message(value: object) -> str:
 def _step(fields: Mapping[str, Any], priority: int) -> Step:
     message_id = fields.get("MESSAGE_ID", "")
     if message_id == _PROCESS_EXIT and priority < INFO:  # A clean exit is logged for debugging only.
-        return Step.FAILURE
+        return Step.OTHER if fields.get("COMMAND") in _RELOADS else Step.FAILURE
     return _STEPS.get(message_id) or _JOBS.get(fields.get("JOB_TYPE", ""), Step.OTHER)
 
 
