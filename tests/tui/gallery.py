@@ -45,6 +45,10 @@ def _log_shown(screen: Screen[object]) -> bool:
     return frame is not None and bool(frame.rows)
 
 
+def _all_read(screen: Screen[object]) -> bool:
+    return not any("reading ..." in strip.text for strip in screen._compositor.render_strips())
+
+
 def _dialog_says(word: str) -> Callable[[Screen[object]], bool]:
     return lambda screen: (
         isinstance(screen, ActionScreen) and any(word in line for line in screen.query_one(ConfirmDialog).texts)
@@ -61,7 +65,7 @@ SCENES = (
     Scene("incident", ("tab", "tab", "end", "up", "enter"), back=2),
     Scene("what-if", ("w",)),
     Scene("alarms", ("a",)),
-    Scene("history", ("h", "tab", "down")),
+    Scene("history", ("h", "tab", "down"), _all_read),
     Scene("event", ("h", "shift+tab", "end", *["up"] * 5, "enter"), back=2),
     Scene("configuration", ("c", "n"), lambda screen: bool(screen.query_one(AnnotatedText).text)),
     Scene(
