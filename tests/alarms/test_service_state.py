@@ -100,7 +100,7 @@ def test_without_corolistener_there_is_no_service_column():
 def test_a_release_is_compared_only_where_it_is_known(releases, text):
     nodes = tuple(node._replace(release=release) for node, release in zip(WELL.nodes, releases, strict=True))
     notes = facts(WELL._replace(nodes=nodes), nodes[0])
-    assert [note.text for note in notes if note.label.strip() == "release"] == [text]
+    assert [note.text for note in notes if note.label.strip() == "coroctl"] == [text]
 
 
 @pytest.mark.parametrize(
@@ -115,3 +115,9 @@ def test_a_release_is_compared_only_where_it_is_known(releases, text):
 def test_whether_a_slave_takes_the_service_back(is_on, fields, text):
     snapshot = changed(TWO, served(settings=FailoverSettings(failback=is_on)), **fields)
     assert failback(snapshot, snapshot.nodes[1]) == text
+
+
+def test_a_former_master_is_said_not_to_take_the_service_back():
+    former = WELL.nodes[1]._replace(has_served=True)
+    assert failback(WELL, former) == "no: the service stays on n1, unless you promote n2"
+    assert failback(WELL, former._replace(has_served=False)) == ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 
@@ -144,8 +145,8 @@ def test_without_clusters_check_says_how_to_list_one(write, capsys):
 def test_without_a_terminal_the_wall_is_a_table(write, capsys):
     write(listing("well", "down"))
     assert main(["--all"]) == 2
-    rows = [line.split()[:3] for line in capsys.readouterr().out.splitlines()]
-    assert rows == [["CLUSTER", "VERDICT", "ONLINE"], ["down", "DOWN", "1/3"], ["well", "SERVING", "3/3"]]
+    rows = [re.split(" {2,}", line)[:3] for line in capsys.readouterr().out.splitlines()]
+    assert rows == [["CLUSTER", "VERDICT", "ONLINE"], ["down", "NO QUORUM", "1/3"], ["well", "SERVING", "3/3"]]
 
 
 def test_the_json_of_all_has_the_status_of_each(write, capsys):

@@ -67,7 +67,7 @@ DEAD = (link(0, connected=False),)
         ({"role": None, "heard_ms": 4000}, "-", "? no heartbeat", "seen 4 s ago"),
         ({"role": None, "status": NodeStatus.LEFT, "heard_ms": 17_000}, "-", "○ offline", "seen 17 s ago"),
         ({"role": None, "status": NodeStatus.LEFT, "fenced_at": NOW}, "-", "○ fenced", "at 22:13:20"),
-        ({"role": Role.MASTER, "status": NodeStatus.LEFT}, "★ master", "○ non-member", "but reachable"),
+        ({"role": Role.MASTER, "status": NodeStatus.LEFT}, "★ master", "○ non-member", "its host responds"),
         (
             {"role": Role.SUSPENDED, "eligible": False, "cause": Cause("suspended")},
             "‖ suspended",
@@ -209,7 +209,7 @@ def test_the_band_says_who_serves_and_since_when_or_what_to_do() -> None:
 def test_nobody_is_ready_to_take_over_if_the_next_failure_ends_the_majority() -> None:
     two = WELL._replace(nodes=WELL.nodes[:2], quorum=Quorum(2, 2, 2, 2, ("Quorate",), "1.a"))
     for shown in (two, changed(THREE, status=NodeStatus.LEFT)):
-        assert cell(shown, 1, "why")[0] == "only if promoted"
+        assert cell(shown, 1, "why")[0] == "no auto failover"
         assert "take over" not in role_of(view(shown), shown.nodes[1]).text
     assert (cell(WELL, 1, "service")[0], cell(WELL, 1, "why")[0]) == ("  ready", "")
     assert role_of(view(WELL), WELL.nodes[1]).text == "slave: n1 was elected; ready to take over"

@@ -42,7 +42,7 @@ def card(stage, name):
 async def test_the_worst_cluster_is_first_with_its_reason_and_next_step(clusters, size):
     async with wall_of(clusters, size) as stage:
         assert names(stage)[0] == cursor(stage) == "prod-eu"
-        assert "1 DOWN" in stage.lines[0]
+        assert "1 NO QUORUM" in stage.lines[0]
         for words in ("prod-eu", "quorum", "next  check n1's network", "? Help"):
             assert words in stage.text
 
@@ -53,7 +53,7 @@ async def test_a_terminal_without_colours_and_utf8_shows_every_word(monkeypatch)
     async with wall_of(FIVE) as stage:
         written = stage.text.translate(replaced_signs(os.environ))
         assert written.count("?") == stage.text.count("?")
-        assert re.search(r"^> >prod-eu .*\n> +DOWN ", written, re.MULTILINE)
+        assert re.search(r"^> >prod-eu .*\n> +NO QUORUM ", written, re.MULTILINE)
 
 
 async def test_only_a_cluster_whose_nodes_all_answer_in_time_without_an_alarm_is_healthy():
@@ -93,7 +93,7 @@ async def test_enter_opens_the_console_on_the_same_feed_and_escape_returns():
         stage.feeds["b"].say(DOWN)
         await shows(stage.pilot, "the other nodes may be serving")
         await stage.pilot.press("l", "escape", "escape")
-        await shows(stage.pilot, "2 clusters   1 DOWN")
+        await shows(stage.pilot, "2 clusters   1 NO QUORUM")
         await stage.pilot.press("down", "enter")
         await shows(stage.pilot, "▌a")
         assert not stage.app.screen.acts
@@ -118,7 +118,7 @@ async def test_the_cursor_stays_on_its_cluster_and_keys_find_the_others():
         assert visited == ["c", "b", "c"]
         await stage.pilot.press("/", *"risk", "enter")
         assert names(stage) == ["b"]
-        assert "1 DOWN" in stage.lines[0]
+        assert "1 NO QUORUM" in stage.lines[0]
         await stage.pilot.press("!")
         assert (names(stage), cursor(stage)) == (["c", "b", "a"], "c")
         await stage.pilot.press("h")
@@ -156,4 +156,4 @@ async def test_the_wall_of_the_demo_has_sick_and_healthy_clusters(tmp_path):
     with (tmp_path / "log").open("w") as log:
         app = WallApp([Entry(*one) for one in simulated_wall.clusters(lambda: log).items()])
         async with app.run_test(size=(120, 40)) as pilot:
-            await shows(pilot, "4 clusters   1 DOWN   1 AT RISK   2 serving")
+            await shows(pilot, "4 clusters   1 NO QUORUM   1 AT RISK   2 serving")

@@ -129,7 +129,7 @@ def addresses(snapshot: Snapshot) -> dict[tuple[NodeId, int], str]:
 def counted(links: Sequence[PairLink]) -> str:
     """Return the number of links in each state, such as ``1 down, 3 up, 2 not seen from here``."""
     states = Counter(link.up if link.expected else "offline" for link in links)
-    words = ((False, "down"), (True, "up"), (None, "not seen from here"), ("offline", "to offline nodes"))
+    words = ((False, "down"), (True, "up"), (None, "not seen from here"), ("offline", "to non-members"))
     text = ", ".join(f"{states[state]} {word}" for state, word in words if states[state])
     return f"all {text}" if 1 < states[True] == len(links) else text
 

@@ -29,7 +29,7 @@ class ResourcePanel(Panel):
         self._subsystems.can_focus = False
         self._manager: Manager | None = None
         self._shown: object = None
-        self._fitted: Size | None = None
+        self._fitted: object = None
         self._columns: tuple[Column, ...] = ()
         self._rows: list[Row] = []
 
@@ -61,15 +61,17 @@ class ResourcePanel(Panel):
     def fit(self, size: Size) -> None:
         """Ceph and replication give way to the first two rows."""
         super().fit(size)
-        if self._fitted == size:
+        if self._fitted == (size, self.table.needed):
             return
-        self._fitted = size
         lines = size.height - 1
         self._subsystems.display = lines >= len(self._subsystems.rows) + 2
         if self._subsystems.display:
             lines -= len(self._subsystems.rows)
         self.fill(self._columns, self._rows, lines)
-        self.heading.show(resources.title(self._manager), *resources.count(self._manager, size.width))
+        self._fitted = (size, self.table.needed)
+        hidden = self.out_of_sight(lines)
+        width = size.width - sum(len(note.text) for note in hidden)
+        self.heading.show(resources.title(self._manager), *hidden, *resources.count(self._manager, width))
 
     def subject(self) -> Workload | None:
         return find(self._manager, self.table.cursor_key)

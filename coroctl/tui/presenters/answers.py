@@ -66,6 +66,7 @@ def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None)
         role(view, node)._replace(label="Role"),
         _forecast(view, "Reboot", *what_if.stop_in_brief(answers.get(stop), snapshot, in_full=True)),
         _problem(view, node)._replace(label="Problem"),
+        *(Note(text, label="Failback") for text in [failback(snapshot, node)] if text),
         *(_forecast(view, "If it fails", *what_if.in_brief(answers.get(one), snapshot)) for one in failure),
     ]
     if not failure:
@@ -157,7 +158,7 @@ def role(view: View, node: Node) -> Note:
         verdict = "the last resort: " if node.is_last_resort else verdict
         return Note(f"slave: {verdict}{why_not_master(snapshot, node) or 'no reason is reported'}")
     why = f"{label(master)} was elected"  # Its priority is no reason: it may have raised that since.
-    return Note(f"slave: {failback(snapshot, node) or why}; {overview.readiness(node, snapshot, fails_over(snapshot))}")
+    return Note(f"slave: {why}; {overview.readiness(node, snapshot, fails_over(snapshot))}")
 
 
 def _rank(node: Node) -> tuple[int, int]:

@@ -32,14 +32,14 @@ LEAST, MOST_NAME = 6, 20
 MOST_FINDINGS = 4
 _KINDS = (Kind.QUORUM, Kind.CUT, Kind.LINK, Kind.FLAPPING, Kind.LATENCY, Kind.TOKEN)
 _LEGEND = {
-    "ok": "ok: all links are up",
-    "down": "N:down: link N is down",
-    "DOWN": "DOWN: all links are down",
-    "no": "no: nothing arrives",
-    "ok!": "ok!: only this way works",
-    "SPLIT": "SPLIT: no heartbeats either way",
-    "heard": "heard: heartbeats arrive, links not seen",
-    "?": "?: not seen from here",
+    "ok": "ok = all links are up",
+    "down": "N:down = link N is down",
+    "DOWN": "DOWN = all links are down",
+    "no": "no = nothing arrives",
+    "ok!": "ok! = only this way works",
+    "SPLIT": "SPLIT = no heartbeats either way",
+    "heard": "heard = heartbeats arrive, links not seen",
+    "?": "? = not seen from here",
 }
 
 

@@ -77,7 +77,7 @@ def _columns(rows: list[Row]) -> tuple[Column, ...]:
 def _state(link: PairLink) -> Cell:
     if link.up:
         return Cell("● up")
-    if not link.expected:
+    if not link.expected and link.up is not None:  # Two nodes that are out of reach may well reach each other.
         return Cell("○ offline", Tone.DIM)
     return Cell("○ ONE WAY" if link.deaf else "○ DOWN", Tone.BAD) if link.is_fault else Cell("? not seen", Tone.DIM)
 

@@ -130,15 +130,20 @@ def _votes(snapshot: Snapshot, node: Node) -> Note:
 
 
 def failback(snapshot: Snapshot, node: Node) -> str:
-    """Return whether a slave with a higher priority than the master takes the service back; empty for other nodes."""
+    """Return whether a former master, or a node with a higher priority, takes the service back; empty for others."""
     mastership = snapshot.mastership
     master = snapshot.node(snapshot.master)
-    if mastership is None or master is None or node.role is not Role.SLAVE or (node.prio or 0) <= (master.prio or 0):
+    if mastership is None or master is None or node.nodeid == master.nodeid or node.prio is None:
+        return ""
+    is_preferred = rank(node.prio, node.nodeid) > rank(master.prio, master.nodeid)
+    if not is_preferred and not node.has_served:
         return ""
     # A switchover is also under way if an operator has raised a priority, whatever `failback` says.
     successors = {mastership.switchover_waits_for, *(work.node for work in mastership.work if work.is_switching)}
     if node.nodeid in successors:
         return "a switchover to it is under way"
+    if not is_preferred:
+        return f"no: the service stays on {label(master)}, unless you promote {label(node)}"
     if mastership.settings is None:
         return "whether it takes the service back is unknown"
     if not mastership.settings.failback:
@@ -162,12 +167,12 @@ def _release(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
     text = release_of(snapshot, node)
     others = [other for other in snapshot.nodes if other.release != node.release]
     if not node.release:
-        return (line("release", text, Tone.DIM),)
+        return (line("coroctl", text, Tone.DIM),)
     if not others:
-        return (line("release", f"{text}, as on all nodes"),)
+        return (line("coroctl", f"{text}, as on all nodes"),)
     if different := [label(other) for other in others if other.release]:
-        return (line("release", f"{text}; different on {listed(different, 3)}", Tone.WARN),)
-    return (line("release", f"{text}; unknown on {listed(map(label, others), 3)}"),)
+        return (line("coroctl", f"{text}; different on {listed(different, 3)}", Tone.WARN),)
+    return (line("coroctl", f"{text}; unknown on {listed(map(label, others), 3)}"),)
 
 
 def _configuration(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:

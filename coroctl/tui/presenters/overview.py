@@ -299,7 +299,7 @@ def _details(node: Node, view: View, service: NodeService, can_fail_over: bool) 
     if (own := snapshot.view_of(node.nodeid)) and own.availability is not Availability.ANSWERED:
         return over_ssh(own)
     if state is Standing.NON_MEMBER:
-        return "but reachable"
+        return "its host responds"
     if node.role is None:
         return _of_unheard(snapshot, node)
     if node.role is Role.MASTER:
@@ -342,7 +342,7 @@ def _of_slave(snapshot: Snapshot, node: Node, service: NodeService, can_fail_ove
     if (obstacle := service.obstacle) is not None:
         return _DETAILS.get(obstacle.code, _DETAILS_BY_KIND.get(obstacle.kind, obstacle.text))
     if service.state is ServiceState.READY and snapshot.master is not None and not can_fail_over:
-        return "only if promoted"
+        return "no auto failover"
     return why_not_master(snapshot, node) if service.state is ServiceState.UNKNOWN else ""
 
 
