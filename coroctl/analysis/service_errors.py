@@ -30,7 +30,7 @@ FAILED_SERVICE: Final = frozenset(
     }
 )
 """The keys of the alarms that a failed start or a crash of the service raises."""
-_OF_ANY_STEP: Final = ("manager.fails-everywhere", "corolistener.promotion")
+_OF_ANY_STEP: Final = ("manager.fails-everywhere", "manager.failed/vacant", "corolistener.promotion")
 _UNIT: Final = re.compile(r"\.(?:service|target|mount|socket|timer|path|automount|swap)\b")
 
 
@@ -43,15 +43,18 @@ class ServiceError(NamedTuple):
     """One line without control characters."""
 
 
+def is_outside_units(key: str, detail: str | None) -> bool:
+    """Whether an alarm is about a promotion that has failed elsewhere than in a unit, such as at the virtual IP."""
+    return key.startswith(_OF_ANY_STEP) and bool(detail and not _UNIT.search(detail))
+
+
 def failed_nodes(alarm: Alarm) -> tuple[NodeId, ...]:
     """Return the nodes on which the alarm says that the service has failed; none if it is about something else."""
     finding = alarm.finding.fields.get("because") or alarm.finding
     if finding.key not in FAILED_SERVICE:
         return ()
-    detail = finding.fields.get("detail")
-    # A promotion can fail before it starts a unit, as at the address. The journal's last error is then an older one.
-    if finding.key.startswith(_OF_ANY_STEP) and detail and not _UNIT.search(detail):
-        return ()
+    if is_outside_units(finding.key, finding.fields.get("detail")):
+        return ()  # The journal's last error is an older one.
     return tuple(finding.fields.get("nodes") or (() if finding.node is None else (finding.node,)))
 
 

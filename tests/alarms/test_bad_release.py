@@ -10,14 +10,15 @@ from tests.alarms.build import ALL, NOW, ONE, SERVED, THREE, TWO, WELL, changed
 from tests.alarms.test_work import view_of
 
 FAILURE = (Trouble("a promotion failed", code="PROMOTION", about="app.service has ended (exit code 1)"),)
+NO_DEVICE = (FAILURE[0]._replace(about="eth9: no such device"),)
 
 
-def vacant(holder, failed=ALL, starts=False):
+def vacant(holder, failed=ALL, starts=False, failure=FAILURE):
     lease = Lease(holder, 9, 2000, 150, 1850) if holder else None
-    mastership = SERVED._replace(master=None, lease=lease, service="db.service app.service", alarms=FAILURE)
+    mastership = SERVED._replace(master=None, lease=lease, service="db.service app.service", alarms=failure)
     snapshot = changed(ONE, WELL._replace(mastership=mastership), role=Role.SLAVE)
     for node in failed:
-        snapshot = changed(node, snapshot, alarms=() if node == ONE else FAILURE)
+        snapshot = changed(node, snapshot, alarms=() if node == ONE else failure)
         if not (starts and node == holder):
             snapshot = changed(node, snapshot, eligible=False, barred="promotion-failed")
     return snapshot
@@ -89,3 +90,22 @@ def test_earlier_failures_hide_no_other_cause(other_cause):
     codes = [alarm.code for alarm in alarms(snapshot, NOW)]
     assert "master.none-may" in codes
     assert "manager.fails-everywhere" not in codes
+
+
+@pytest.mark.parametrize("failed", [ALL, (ONE,)])
+def test_a_failure_at_the_virtual_ip_does_not_lead_to_the_services_log(failed):
+    errors = (ServiceError(ONE, NOW - 86_400, "app.service", "an error of yesterday"),)
+    band = headline(view_of(vacant(TWO, failed, failure=NO_DEVICE))._replace(service_errors=errors))
+    assert band.error == ""
+    assert "the cause that coroctl status names" in band.next
+
+
+def test_a_failure_at_the_virtual_ip_is_not_blamed_on_the_unit():
+    [alarm] = alarms(changed(TWO, alarms=NO_DEVICE), NOW)
+    assert alarm.headline == "n2: its last promotion failed: eth9: no such device"
+
+
+def test_a_holder_that_stops_the_service_is_not_said_to_start_it():
+    unserved = WELL._replace(mastership=SERVED._replace(master=None))
+    stopping = changed(ONE, unserved, role=Role.SLAVE, reason="stopping the service")
+    assert alarms(stopping, NOW)[0].headline == "n1 holds the lease, but m.service is not up"

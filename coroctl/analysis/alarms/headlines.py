@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from coroctl.analysis.service_errors import is_outside_units
 from coroctl.catalogue.alarms.row import ANY_NODE
-from coroctl.catalogue.alarms.short import HEADLINE_CELLS, SHORT, STEP_CELLS, STEPS_INSTEAD
+from coroctl.catalogue.alarms.short import HEADLINE_CELLS, OUTSIDE_UNITS, SHORT, STEP_CELLS, STEPS_INSTEAD
 from coroctl.catalogue.row import fields_of, fill
 
 if TYPE_CHECKING:
@@ -32,9 +33,17 @@ def short_fields(fields: Mapping[str, Any], snapshot: Snapshot, names: Names) ->
     }
 
 
+def _templates(row: AlarmRow, fields: Mapping[str, Any]) -> tuple[str, str]:
+    headline, step = SHORT.get(row.key, ("", ""))
+    if row.key in OUTSIDE_UNITS and is_outside_units(row.key, fields.get("detail")):
+        other_headline, other_step = OUTSIDE_UNITS[row.key]
+        return other_headline or headline, other_step or step
+    return headline, step
+
+
 def headline_of(row: AlarmRow, fields: Mapping[str, Any], names: Names, prefix: str) -> str:
     """Return the full text if it fits, or else the row's headline. `prefix` names the node that has the problem."""
-    template, _ = SHORT.get(row.key, ("", ""))
+    template, _ = _templates(row, fields)
     used = fields_of(template)
     full = prefix + fill(row.sentence, fields, names)
     # The details about a service change with each attempt to start it, and its headline must stay the same.
@@ -53,7 +62,7 @@ def step_of(row: AlarmRow, advice: Advice, fields: Mapping[str, Any], names: Nam
     """Return the full advice if it fits, or else its first step. `place` says on which node to follow it."""
     if len(place + advice.text) <= STEP_CELLS:
         return place + advice.text
-    _, template = SHORT.get(row.key, ("", ""))
+    _, template = _templates(row, fields)
     step = fill(template or row.advice, fields, names)
     if advice.instead:
         template = STEPS_INSTEAD.get(advice.instead, advice.instead)

@@ -17,6 +17,14 @@ STEP_CELLS: Final = 67
 
 SHORT: Final = corosync.SHORT | failover.SHORT | daemon.SHORT | managers.SHORT
 
+OUTSIDE_UNITS: Final = {
+    "manager.fails-everywhere": ("", "fix the cause that coroctl status names, on any one node"),
+    "manager.failed/vacant": ("", "on {node:node}: fix the cause that coroctl status names"),
+    "corolistener.promotion": ("a step of its promotion failed", ""),
+    "corolistener.promotion/standby": ("its last promotion failed", ""),
+}
+"""These replace the templates that would blame a unit, or lead only to its log, when no unit has failed."""
+
 STEPS_INSTEAD: Final = {
     instead.ON_PROXMOX["resume"]: "set suspended: off in /etc/pve/corosync.conf",
     instead.ON_PROXMOX["priority"]: "{advice}",

@@ -35,7 +35,7 @@ SHORT = {
     "master.none/outdated": (
         "{viewer} is ignored: its configuration differs",
         "check that coroctl -l on another node still lists {viewer}"),
-    "manager": ("{node:node} is starting {unit}", "if this persists, read the log of {node:node}"),
+    "manager": ("{node:node} holds the lease, but {unit} is not up", "if this persists, read the log of {node:node}"),
     "manager.failed": ("{unit} has failed on {node:node}", "read the service's log on {node:node}"),
     "manager.failed/node-check": (
         "node_check fails on the master {node:node}",
