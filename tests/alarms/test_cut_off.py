@@ -3,7 +3,7 @@
 import pytest
 
 from coroctl.analysis.alarms import alarms, all_alarms
-from coroctl.cli.commands import check
+from coroctl.cli.commands import check, status
 from coroctl.model import NodeStatus, Role
 from coroctl.tui.presenters.band import headline
 from tests.alarms.build import NOW, ONE, SERVED, THREE, TWO, WELL, changed, reporting
@@ -57,3 +57,9 @@ def test_it_says_so_before_corosync_drops_the_others():
         snapshot = changed(node, snapshot, role=None, heard_ms=5000, hears=None)
     snapshot = changed(ONE, snapshot, role=Role.SLAVE, hears=())
     assert [alarm.text for alarm in alarms(snapshot, NOW)] == ["n1 is cut off from n2 and n3, which may be serving"]
+
+
+def test_status_does_not_call_the_service_down_when_all_links_are():
+    snapshot = reporting((1, 2, 0), (1, 2, 1), (1, 3, 0), (1, 3, 1))._replace(mastership=VACANT)
+    printed = status.lines(changed(ONE, snapshot, role=Role.SLAVE))
+    assert "  service   m.service may run on a node that is unreachable" in printed

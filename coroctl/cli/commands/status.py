@@ -11,6 +11,7 @@ from coroctl.analysis.alarms import alarms, all_alarms, folded, judge, under_way
 from coroctl.analysis.alarms import to_json as alarms_to_json
 from coroctl.analysis.alarms.cluster import described
 from coroctl.analysis.alarms.link_states import link_states
+from coroctl.analysis.alarms.pairs import lost_peers
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
 from coroctl.analysis.margin import some_can_fail
@@ -344,7 +345,8 @@ def _condition(snapshot: Snapshot) -> str:
     """Return what the service does, in words that follow its name."""
     master = snapshot.node(snapshot.master)
     if master is None:
-        return "is down" if snapshot.would_know_master else "may run on a node that is unreachable"
+        is_known = snapshot.would_know_master and not lost_peers(snapshot)
+        return "is down" if is_known else "may run on a node that is unreachable"
     state = service_on(snapshot, master).state
     return f"{_SERVICE.get(state, f'is {state.value}')} on {label(master)}"
 
