@@ -6,7 +6,8 @@ from itertools import combinations, product
 import pytest
 from textual.geometry import Region
 
-from coroctl.model import NodeStatus
+from coroctl.analysis.alarms.alarm import found, worded
+from coroctl.model import NodeStatus, Role
 from coroctl.tui.layout import ALL, Heights, arrange
 from coroctl.tui.presenters import problems
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link
@@ -95,6 +96,27 @@ async def test_an_opened_alarm_is_not_replaced_by_its_neighbour_when_it_ends():
         await pilot.press("escape", "tab", "tab", "enter")
         feed.say(WELL)
         await shows(pilot, "No longer reported")
+
+
+def test_the_alarm_of_one_resource_never_stands_for_that_of_another():
+    db, web, db_later = (
+        worded(found("pacemaker.resource-stopped", name=name, why=why), WELL, {})
+        for name, why in (("db", "banned"), ("web", "banned"), ("db", "failed"))
+    )
+    assert problems.present(view(WELL)._replace(alarms=(web,)), db) is None
+    assert problems.present(view(WELL)._replace(alarms=(web, db_later)), db) == db_later
+
+
+async def test_an_alarm_names_the_node_of_the_keys_and_offers_no_step_once_it_has_ended():
+    suspended = changed(THREE, DEAD, role=Role.SUSPENDED, suspended=True, eligible=False)
+    async with console((80, 24), suspended) as (pilot, feed):
+        await pilot.press("tab", "enter")
+        await shows(pilot, "Problem (n3)")
+        feed.say(WELL)
+        await shows(pilot, "No longer reported")
+        await pilot.press("enter")
+        await pilot.pause()
+        assert not pilot.app.screen.is_modal
 
 
 async def test_the_keys_never_pass_to_another_node_when_the_opened_one_is_removed():

@@ -112,14 +112,14 @@ def _of_cluster(view: View) -> Explanation:
 
 
 def _of_alarm(view: View, selected: Alarm) -> Explanation:
-    same = [alarm for alarm in view.alarms if problems.identity(alarm) == problems.identity(selected)]
-    if not same:
-        return _gone("Problem", f"No longer reported: {selected.text}")
-    alarm = selected if selected in same else same[0]
+    # The keys for nodes apply to the alarm's node, which its text may not name.
+    title = "Problem" if selected.node is None else f"Problem ({named(view.snapshot, selected.node)})"
+    if (alarm := problems.present(view, selected)) is None:
+        return _gone(title, f"No longer reported: {selected.text}")
     what, todo = alarms.whole([alarm])
     more = [] if what.text == alarm.headline else [Note(what.text, label="What")]
     notes = [*_errors(view, [alarm]), *more, todo._replace(label="Next")]
-    return Explanation("Problem", notes, [_in_full(view, alarm)], _helps(view, next_step(alarm)))
+    return Explanation(title, notes, [_in_full(view, alarm)], _helps(view, next_step(alarm)))
 
 
 def _of_node(view: View, selected: Node, known: Known, *, is_entered: bool, is_brief: bool) -> Explanation:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.analysis.alarms import Kind
 from coroctl.catalogue.row import Severity
 from coroctl.tui.presenters import history
 from coroctl.tui.presenters.band import shown_alarm
@@ -29,7 +30,17 @@ class Listed(NamedTuple):
 
 def identity(alarm: Alarm) -> str:
     """Return what stays the same while an alarm stands, although its text may change."""
-    return f"{alarm.code} {alarm.node} {alarm.link}"
+    fields = alarm.finding.fields
+    subjects = [fields.get(name) for name in ("name", "guest", "vm", "host")]
+    far_end = None if alarm.kind is Kind.SERVICE else fields.get("other")  # There it is whoever has the lease.
+    return f"{alarm.code} {alarm.node} {alarm.link} {far_end} {subjects}"
+
+
+def present(view: View, selected: Alarm) -> Alarm | None:
+    """Return an alarm as it is now; None if it has ended."""
+    if selected in view.alarms:
+        return selected
+    return next((alarm for alarm in view.alarms if identity(alarm) == identity(selected)), None)
 
 
 def standing(view: View) -> list[Listed]:

@@ -16,6 +16,7 @@ from coroctl.changes import ON_VMS, ChangeKind
 from coroctl.model import Node, NodeId, label
 from coroctl.tui.details.pane import PAGES, DetailPane
 from coroctl.tui.messages import CommandsWanted, MomentOpened, Opened, Stepped, Wanted
+from coroctl.tui.presenters import problems
 from coroctl.tui.presenters.history import Entry
 from coroctl.tui.screens.page import HIGH, WIDE, NodeActing, bindings
 from coroctl_widgets import LiveTable
@@ -263,7 +264,8 @@ class PanelScreen(NodeActing):
                 if self._view is not None and self._view.verdict.next is not None:
                     self.post_message(Stepped(self._view.verdict.next))
             case Alarm():
-                self.post_message(Stepped(next_step(subject)))
+                if self._view is not None and (alarm := problems.present(self._view, subject)):
+                    self.post_message(Stepped(next_step(alarm)))
             case Entry():
                 self.post_message(MomentOpened("history", subject.at))
             case _:
