@@ -21,6 +21,8 @@ REASON = "reason"
 """A daemon lists this check if it records the reason of a suspension."""
 PAUSED = "pause"
 """This check fails if a change would take the role from a paused master."""
+NO_VMS = "no VMs are managed"
+"""The effect on the VMs in a cluster that has none."""
 FORECAST_S = 3.5
 """How long the daemon lets a preflight wait for its forecast. Clients of all releases give up after 5 s."""
 

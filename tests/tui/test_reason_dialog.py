@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from coroctl.changes import IN_CONSOLE
+from coroctl.changes import IN_CONSOLE, Effect
 from coroctl.model import NodeStatus
 from coroctl.tui.presenters.change_dialog import OUTDATED, help_of
 from tests.alarms.build import THREE, changed
@@ -59,3 +59,14 @@ async def test_a_reason_waits_for_the_preflight_that_is_running():
 
 def test_without_vms_the_menu_does_not_mention_them():
     assert not [action for action in IN_CONSOLE if "VM" in help_of(action, WELL._replace(vm_summary=None))]
+
+
+async def test_an_effect_on_vms_is_shown_even_if_the_console_knows_of_none():
+    stand = Stand("/nonexistent")
+    pausing = PREFLIGHT._replace(effects=(Effect("machines", "3 VMs run there, and are paused"),))
+    async with stand.console().run_test(size=(80, 24)) as pilot:
+        await stand.show(pilot)
+        pilot.app.cluster.preflight = lambda _: pausing
+        await pilot.press("s")
+        await shows(pilot, "To confirm")
+        assert "3 VMs run there" in " ".join(dialog(pilot).texts)

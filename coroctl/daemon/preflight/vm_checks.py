@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
+from coroctl.control.preflight import NO_VMS
 from coroctl.daemon.preflight.checks import NO_MASTER, Finder, quorate_here, safe, view, way_to_empty
 from coroctl.daemon.preflight.observed import master_of, surveyed_holder
 from coroctl.daemon.status.vms import notices, waits
@@ -38,7 +39,7 @@ def beside(subject: Subject) -> str:
     vms, owned = subject.inventory.vms, subject.inventory.owned(subject.node)
     match subject.plan.verb:
         case _ if not vms:
-            return "no VMs are managed"
+            return NO_VMS
         case ChangeKind.SUSPEND:
             running = sum(_runs(vm) for vm in owned)
             text = _count(running, "runs there, and is paused", "run there, and are paused")

@@ -8,6 +8,7 @@ from coroctl.changes import PROCEDURES, ChangeKind, Verdict
 from coroctl.control.drill.evidence import scope
 from coroctl.control.drill.values import Result
 from coroctl.control.operations import command_line, to_type, topic
+from coroctl.control.preflight import NO_VMS
 from coroctl.model import NodeId
 from coroctl.words import role_name
 from coroctl_widgets import ConfirmContent, Entry, Note, Remark, Tone
@@ -83,11 +84,11 @@ def help_of(action: ChangeKind, snapshot: Snapshot) -> str:
     return action.help if _has_vms(snapshot) else _WITHOUT_VMS.get(action, action.help)
 
 
-def relevant(preflight: PreflightResult, action: ChangeKind, snapshot: Snapshot) -> PreflightResult:
-    """Omit the effects on VMs if none is managed. A maintenance keeps them, since it warns of unmanaged VMs."""
-    if _has_vms(snapshot) or action in PROCEDURES:
+def relevant(preflight: PreflightResult, snapshot: Snapshot) -> PreflightResult:
+    """Omit the effect on VMs if neither the console nor the daemon that was asked knows of any."""
+    if _has_vms(snapshot):
         return preflight
-    return preflight._replace(effects=tuple(effect for effect in preflight.effects if effect.what != "machines"))
+    return preflight._replace(effects=tuple(effect for effect in preflight.effects if effect.text != NO_VMS))
 
 
 def waiting_dialog(action: ChangeKind, name: str) -> ConfirmContent:

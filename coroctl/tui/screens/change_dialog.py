@@ -211,7 +211,7 @@ class ActionScreen(ModalPage[None]):
             self._preflight, preview = None, change_dialog.error_dialog(self._action, self._of, str(found))
         else:
             self._preflight = found
-            shown = change_dialog.relevant(found, self._action, self._snapshot)
+            shown = change_dialog.relevant(found, self._snapshot)
             preview = change_dialog.preflight_dialog(self._operation, shown, self._of, self._names)
             if key := key_of(self, "reason"):
                 preview = change_dialog.with_reason(preview, self._operation.reason, key)
