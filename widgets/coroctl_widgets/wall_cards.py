@@ -21,7 +21,7 @@ MARGIN, GAP = 2, 2
 LARGE, BADGE, BRIEF = 5, 3, 2
 """The lines of a card with a problem, in its three forms, unless its texts need more."""
 MOST_REASON: Final = 4
-"""The maximum number of lines for a card's reason, and for its next step."""
+"""The maximum number of lines for a card's reason."""
 TALL: Final = 7
 """The lines of a large card where there is room to spare."""
 LEAST_SMALL: Final = 4

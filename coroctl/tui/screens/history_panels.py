@@ -235,7 +235,8 @@ class HistoryPanels(Vertical):
         """Show what a failed agent has written, and the unusual lines. The title counts those that lack room."""
         if shown.is_planned:
             return
-        has_title, found = room.take(self._title_lines), shown.unusual or ()
+        has_title = room.take(self._title_lines)
+        found = shown.unusual or ()
         self._quote(self._evidence, text.agent_lines(shown), short, room)
         if has_title:
             self._visible.add(self._unusual_title)
