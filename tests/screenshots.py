@@ -106,8 +106,9 @@ def situations(name: str) -> None:
 def large(name: str) -> None:
     """Take a cluster of 16 nodes, one of which is dead. Its heartbeats are slow, since all nodes share one host."""
     try:
-        wanted = Wanted(name=name, nodes=16, listener=True, token_ms=10_000, lease_ms=10_000, heartbeat_ms=1000)
+        wanted = Wanted(name=name, nodes=16, listener=True, token_ms=10_000, lease_ms=4000, heartbeat_ms=500)
         lab = Lab(up(wanted, owner=this_process()))
+        until(lambda: "SERVING" in lab.ask(WATCHER, "coroctl", "check").stdout, 120, "a master", every_s=2)
         lab.kill("node11")
         _in_both_sizes(lab, "16-nodes", "15 of 16 votes")
     finally:
@@ -171,7 +172,7 @@ async def _demo() -> None:
             taken["demo-history"] = console.export_screenshot(title=title)
             await pilot.press("escape")
             await pilot.press("escape")
-            await pilot.resize_terminal(150, 46)
+            await pilot.resize_terminal(160, 48)
             await shows(pilot, "1 offline")
             await pilot.pause(11)  # The VMs have restarted, and the failed node is not back yet.
             await pilot.press("down")

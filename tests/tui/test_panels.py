@@ -13,7 +13,7 @@ from coroctl.tui.presenters import problems
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link
 from tests.tui import gallery
 from tests.tui.feeds import ByHand, console_of, remembered, shows
-from tests.tui.screens.test_what_if import Engine, seen
+from tests.tui.screens.test_what_if import Engine, large, seen
 from tests.tui.test_actions import FakeOperator
 from tests.tui.test_presenters import view
 
@@ -140,3 +140,11 @@ async def test_the_log_scrolls_back_and_follows_again_when_it_is_left(tmp_path):
         assert "line 01" in seen(pilot)
         await pilot.press("escape")
         await shows(pilot, "the newest")
+
+
+async def test_a_dead_node_of_sixteen_is_in_sight():
+    snapshot = large(16)
+    *others, last = snapshot.nodes
+    dead = last._replace(status=NodeStatus.LEFT, role=None, links=(), heard_ms=60_000)
+    async with console((80, 24), snapshot._replace(nodes=(*others, dead))) as (pilot, _):
+        assert "○ offline" in seen(pilot)

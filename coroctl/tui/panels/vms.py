@@ -78,7 +78,7 @@ class VmPanel(Panel):
         if is_folded and not self._hint:
             self._hint = hints(self.screen, {"machines": "List"}, size.width)
         hint = (Note("   "), *self._hint) if is_folded else ()
-        self.heading.value = (*doubt, *self._count, *hint)
+        self.heading.value = (*doubt, *self.out_of_sight(size.height - 1), *self._count, *hint)
 
     def subject(self) -> VmView | None:
         listed = self.vm_list.vms if self.vm_list is not None else ()

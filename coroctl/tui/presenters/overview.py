@@ -32,9 +32,9 @@ GAUGE: Final = 8
 BUSY: Final = 1.8
 """Load per processor from which on a node is marked."""
 MANY: Final = 16
-"""With more nodes there is a map of them, and the table lists those with problems first."""
+"""With more nodes there is a map of them."""
 FEW: Final = 5
-"""Beside resources, more nodes than these may not fit, so those with problems come first."""
+"""More nodes than these may not fit, so those with problems come first."""
 NARROW: Final = 76
 """The room for the columns on a terminal that is 80 wide."""
 GAP: Final = 2
@@ -188,7 +188,7 @@ def rows(view: View, vms: Mapping[NodeId, int] = _NO_VMS) -> list[Row]:
     snapshot = view.snapshot
     current = current_version(snapshot)
     nodes = snapshot.nodes
-    if len(nodes) > (FEW if _manager(snapshot) else MANY):
+    if len(nodes) > FEW:
         nodes = tuple(sorted(nodes, key=lambda node: _urgency(snapshot, node)))
     can_fail_over = snapshot.master is not None and fails_over(snapshot)
     linked = links.node_cells(snapshot)
