@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING
 
 from coroctl.tui.panels.panel import Panel
 from coroctl.tui.presenters import overview
+from coroctl.tui.screens.page import WIDE, hints
+from coroctl_widgets import Note
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -23,6 +25,16 @@ class NodePanel(Panel):
         self._located = located
         self._snapshot: Snapshot | None = None
         self.table.set_table(overview.columns(None), ())
+        self._keys: tuple[Note, ...] = ()
+
+    def on_mount(self) -> None:
+        self.screen.bindings_updated_signal.subscribe(self, self._read_keys)
+
+    def _read_keys(self, _: object) -> None:
+        """On a large terminal the last line is far from the table, so the title has the main keys too."""
+        keys = hints(self.screen, {"priority": "Priority", "promote": "Promote", "suspend": "Suspend"}, WIDE)
+        self._keys = (Note("   "), *keys) if keys else ()
+        self.fit(self.given)
 
     def show(self, view: View) -> None:
         self._snapshot = view.snapshot
@@ -37,8 +49,9 @@ class NodePanel(Panel):
         super().fit(size)
         if self._snapshot is not None:
             hidden = self.out_of_sight(size.height - 1)
-            width = size.width - sum(len(note.text) for note in hidden)
-            self.heading.value = (*hidden, *overview.count(self._snapshot, width))
+            keys = self._keys if self.is_selected and size.width >= WIDE else ()
+            width = size.width - sum(len(note.text) for note in (*hidden, *keys))
+            self.heading.value = (*hidden, *overview.count(self._snapshot, width), *keys)
 
     def subject(self) -> Node | None:
         nodes = self._snapshot.nodes if self._snapshot is not None else ()
