@@ -272,7 +272,9 @@ class ClusterApp(TerminalApp):
         def menu(view: View) -> dict[int, Choice]:
             node = view.snapshot.node(wanted.node)
             found = vm_offers(view, wanted.runs_on) if wanted.vm else offers(view, node) if node else ()
-            listed = {kinds.index(kind): Choice(kind.label, help_of(kind, view.snapshot), keys[kind]) for kind in found}
+            listed = {
+                kinds.index(kind): Choice(kind.label, help_of(kind, view.snapshot, node), keys[kind]) for kind in found
+            }
             if (host := view.snapshot.node(wanted.runs_on)) is not None:
                 listed[len(kinds)] = Choice(f"Open {label(host)}", "show the details of the VM's node")
             return listed

@@ -118,4 +118,12 @@ def test_the_advice_for_a_closed_tcp_port_is_not_for_the_node_that_reports_it():
 
 def test_a_drill_warns_of_a_standby_that_differs():
     snapshot = changed(TWO, alarms=(Trouble("", "no route", code="DIFFERS"),))
-    assert _standbys(plan_of(snapshot, ONE, 0, (), has_test=False)).reason == "n2 may fail: see coroctl check"
+    check = _standbys(plan_of(snapshot, ONE, 0, (), has_test=False))
+    assert check.reason == "n2 may fail: differs from the master: no route"
+
+
+def test_a_drill_says_that_it_clears_a_failure():
+    snapshot = changed(TWO, eligible=False, barred="has-failed", alarms=(Trouble("", code="HAS_FAILED"),))
+    check = _standbys(plan_of(snapshot, ONE, TWO, (), has_test=False))
+    assert check.reason.startswith("n2 may fail: failed as master")
+    assert check.reason.endswith("passing the drill clears that failure")

@@ -135,6 +135,9 @@ async def test_a_command_is_never_cut_but_an_error_may_be() -> None:
     assert (await texts(value._replace(error=LONG), 80, 4))[1].startswith(f'Next fix the error: "{LONG[:40]}')
     short = value._replace(error="no key", then="run a drill")
     assert (await texts(short, 80, 4))[1] == 'Next fix the error: "no key", then run a drill'
+    cut = (await texts(short._replace(error=LONG), 80, 4))[1]
+    assert cut.startswith(f'Next fix "{LONG[:40]}')
+    assert cut.endswith('…", then run a drill')
 
 
 async def test_a_title_has_a_small_gauge() -> None:

@@ -275,8 +275,11 @@ class Band(LineWidget):
         if said.error:  # It can have any length, and its beginning is of use without the rest.
             fix = f'fix the error: "{said.error}"'
             texts, fits = _wrapped(f"{fix}, then {said.then}" if said.then else fix, room, most)
-            if not fits:
-                texts, _ = _wrapped(fix, room, most)
+            if not fits and said.then:
+                ending = f'", then {neutral(said.then)}'
+                texts, _ = _wrapped(f'fix "{said.error}', room, most)
+                start = crop(texts.pop(), max(room - cells(ending), 0)) if texts else ""
+                texts.append(crop(start + ending, max(room, 0)))
         else:
             texts, is_whole = _wrapped(said.next, room, most)
         if not is_whole:  # Half a command, or one without its condition, could do harm.

@@ -125,4 +125,5 @@ def daemon_row(
     key: str, impact: Impact, sentence: str, advice: str, *, takeover: Takeover, explains: str = "", command: str = ""
 ) -> AlarmRow:
     """Return the row of an alarm that a daemon raises. `takeover` has no default, so that it cannot be forgotten."""
-    return AlarmRow(key, impact, sentence, advice, explains, command=command, takeover=takeover)
+    action = "drill" if command == "drill" else ""
+    return AlarmRow(key, impact, sentence, advice, explains, action=action, command=command, takeover=takeover)

@@ -139,12 +139,21 @@ def _standbys(plan: Plan) -> Check:
     if not plan.standbys:
         why = "; ".join(f"{one.name}: {one.why}" for one in plan.left_out) or "there is no other node"
         return Check("standbys", Verdict.FAIL, f"no standby can be tested ({why})", safety=True)
+    warnings = list(_doubts(plan))
     if faulty := [f"{one.name}: {one.why}" for one in plan.left_out if one.result is Result.NOT_TESTED]:
-        return Check("standbys", Verdict.WARN, f"the drill will be incomplete ({'; '.join(faulty)})", safety=True)
-    nodes = (node for node in plan.snapshot.nodes if node.nodeid in plan.standbys)
-    if unready := [label(node) for node in nodes if obstacles(plan.snapshot, node, _DOUBTS)]:
-        return Check("standbys", Verdict.WARN, f"{listed(unready)} may fail: see coroctl check", safety=True)
+        warnings.insert(0, f"the drill will be incomplete ({'; '.join(faulty)})")
+    if warnings:
+        return Check("standbys", Verdict.WARN, "; ".join(warnings), safety=True)
     return Check("standbys", Verdict.PASS, f"{plural(len(plan.standbys), 'standby')} can be tested", safety=True)
+
+
+def _doubts(plan: Plan) -> Iterator[str]:
+    """Yield why each doubtful standby may fail, and whether passing clears that."""
+    for node in plan.snapshot.nodes:
+        if node.nodeid in plan.standbys and (found := obstacles(plan.snapshot, node, _DOUBTS)):
+            yield f"{label(node)} may fail: {found[0].text}"
+            if found[0].kind is Takeover.HAS_FAILED:
+                yield "passing the drill clears that failure"
 
 
 def _way_back(plan: Plan) -> Check:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.takeover import obstacles
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.changes import PROCEDURES, ChangeKind, Verdict
 from coroctl.control.drill.evidence import scope
 from coroctl.control.drill.values import Result
@@ -20,7 +22,7 @@ if TYPE_CHECKING:
     from coroctl.control.change import Report, Step
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
-    from coroctl.model import Snapshot
+    from coroctl.model import Node, Snapshot
 
 _MARKS = {Verdict.PASS: ("ok", Tone.NORMAL), Verdict.WARN: ("WARNING", Tone.WARN), Verdict.FAIL: ("FAIL", Tone.BAD)}
 _RESULTS = {Result.PASSED: Tone.GOOD, Result.FAILED: Tone.BAD, Result.SKIPPED: Tone.NORMAL}
@@ -79,8 +81,11 @@ def _has_vms(snapshot: Snapshot) -> bool:
     return snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
 
 
-def help_of(action: ChangeKind, snapshot: Snapshot) -> str:
-    """Return an action's line in the menu."""
+def help_of(action: ChangeKind, snapshot: Snapshot, node: Node | None = None) -> str:
+    """Return an action's line in the menu of a node or a VM."""
+    is_standby = node is not None and node.nodeid != snapshot.master
+    if action is ChangeKind.DRILL and node and is_standby and obstacles(snapshot, node, {Takeover.HAS_FAILED}):
+        return "clear its failure: switch over to it, and back"
     return action.help if _has_vms(snapshot) else _WITHOUT_VMS.get(action, action.help)
 
 
