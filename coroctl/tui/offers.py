@@ -27,9 +27,10 @@ def offers(view: View, node: Node) -> tuple[ChangeKind, ...]:
     drilled = snapshot.nodes if is_master else (node,)
     commits_wait = any(alarm.action == ChangeKind.SINGLE_COPY.value for alarm in view.alarms)
     is_paused = snapshot.mastership is not None and snapshot.mastership.pause is not None
+    has_master = any(other.role is Role.MASTER for other in snapshot.nodes)
     applies = {
-        ChangeKind.PAUSE: is_master,
-        ChangeKind.PAUSE_END: is_master and is_paused,
+        ChangeKind.PAUSE: has_master,
+        ChangeKind.PAUSE_END: has_master and is_paused,
         ChangeKind.PRIORITY: not node.witness,
         ChangeKind.PROMOTE: in_service(snapshot, node) and not is_master,
         ChangeKind.SUSPEND: not is_suspended,

@@ -12,7 +12,7 @@ from textual.binding import Binding
 from coroctl.analysis import manager_commands
 from coroctl.analysis.workloads import workloads
 from coroctl.catalogue.tasks import TASKS, Task
-from coroctl.changes import ON_VMS, ChangeKind
+from coroctl.changes import OF_A_PAUSE, ON_VMS, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus, Role, label, named
 from coroctl.shell_commands import word
@@ -115,6 +115,10 @@ class ClusterTasks:
         if "{}" in task.title:
             if view is not None:
                 yield from self._of_vms(task, view) if task.change in ON_VMS else self._of_nodes(task, view)
+        elif task.change in OF_A_PAUSE:
+            master = view.snapshot.node(view.snapshot.master) if view else None
+            if view and master and (does := self._on_node(task, view, master)):
+                yield self._item(task, does)
         elif place in _PAST:
             yield self._item(task, partial(app.action_open, _PAST[place]))
         elif place in app.places:

@@ -245,6 +245,8 @@ def test_picture_of_the_end(snap_compare: Compare, stand: Stand, size: tuple[int
     ("keys", "asked"),
     [
         (("H", *"2h new schema", "enter"), (ChangeKind.PAUSE, 7200, "new schema")),
+        (("H", "enter"), (ChangeKind.PAUSE, 1800, "")),
+        (("?", *"hold", "enter", "enter"), (ChangeKind.PAUSE, 1800, "")),
         (("U",), (ChangeKind.PAUSE_END, 0, "")),
     ],
 )
@@ -539,6 +541,7 @@ async def test_the_menu_offers_what_makes_sense_for_the_node(stand: Stand) -> No
             ChangeKind.SUSPEND,
             ChangeKind.MAINTENANCE,
             ChangeKind.DRILL,
+            ChangeKind.PAUSE,
         )
         stand.feed.say(
             changed(WELL.nodes[1].nodeid, WELL, role=Role.SUSPENDED, status=NodeStatus.LEFT, cause=Cause("suspended"))
@@ -551,7 +554,7 @@ async def test_the_menu_offers_what_makes_sense_for_the_node(stand: Stand) -> No
             ChangeKind.ACCEPT_DATA_LOSS,
             ChangeKind.SINGLE_COPY,
             *PROCEDURES,
-            *OF_A_PAUSE,
+            ChangeKind.PAUSE_END,
         }
 
 

@@ -88,6 +88,8 @@ def test_every_command_parses_and_every_key_exists():
         ("drain node3", "maintenance node3"),
         ("end maintenance", "maintenance --end node2"),
         ("test failover", "drill node2"),
+        ("clear a repaired node's alarm", "drill node2"),
+        ("hold failover during a deployment", "pause"),
         ("upgrade", "help install"),
         ("what if node3 dies", "what-if --lose node3"),
         ("packet loss", "links"),

@@ -58,6 +58,8 @@ class Entry(NamedTuple):
     wanted: str = ""
     hint: str = "nothing has changed yet"
     """Stands beside the field."""
+    optional: bool = False
+    """Whether Enter accepts an empty field. It has no effect with `wanted`."""
 
 
 class ConfirmContent(NamedTuple):
@@ -297,7 +299,7 @@ class ConfirmDialog(LineWidget, can_focus=True):
         sheet, typed = self.sheet, self.typed
         if not sheet.accept:
             self.post_message(self.Dismissed())
-        elif sheet.entry is None or (typed == sheet.entry.wanted if sheet.entry.wanted else typed):
+        elif sheet.entry is None or (typed == sheet.entry.wanted if sheet.entry.wanted else typed or sheet.entry.optional):
             self.post_message(self.Accepted(typed))
         else:
             self._replace = bool(typed)

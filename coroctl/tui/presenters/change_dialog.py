@@ -10,6 +10,7 @@ from coroctl.changes import PROCEDURES, ChangeKind, Verdict
 from coroctl.control.drill.evidence import scope
 from coroctl.control.drill.values import Result
 from coroctl.control.operations import command_line, to_type, topic
+from coroctl.control.pause import DEFAULT_DURATION
 from coroctl.control.preflight import NO_VMS
 from coroctl.model import NodeId
 from coroctl.words import role_name
@@ -59,7 +60,8 @@ def pause_dialog(name: str, wrong: str = "") -> ConfirmContent:
     ]
     if wrong:
         remarks.append(Remark(wrong, tone=Tone.BAD))
-    return ConfirmContent(title(ChangeKind.PAUSE, name), tuple(remarks), "", Entry("Pause for"), "Preview")
+    entry = Entry("Pause for", hint=f"{DEFAULT_DURATION} if left empty", optional=True)
+    return ConfirmContent(title(ChangeKind.PAUSE, name), tuple(remarks), "", entry, "Preview")
 
 
 def reason_dialog(action: ChangeKind, name: str, wrong: str = "") -> ConfirmContent:
