@@ -28,7 +28,7 @@ async def test_every_screen_of_the_simulated_demo(tmp_path: Path, monkeypatch: p
         ((), "─ none"),
         ((), "node2 took over"),
         (("escape", "c"), "version 5, no errors, no warnings"),
-        (("tab", "enter"), "the two files are identical"),
+        (("tab", "enter"), "identical as loaded"),
         (("escape", "o"), "simulated.log"),
     )
     with (tmp_path / "simulated.log").open("w", buffering=1) as log:

@@ -25,6 +25,8 @@ class Side(NamedTuple):
     name: str
     """Says which node the file belongs to, and which file it is."""
     data: bytes
+    on_disk: bool = True
+    """False for what a node has loaded: its file may have been edited since."""
 
 
 class Compared(NamedTuple):
@@ -38,6 +40,8 @@ def compared(before: Side, after: Side) -> Compared:
     """Return the lines that only `after` has (+), and those that only `before` has (-)."""
     if same(before.data, after.data):
         equal = Note("the two files are identical", Tone.GOOD)
+        if not after.on_disk:
+            equal = Note("identical as loaded; an edit on another node's disk does not show here")
         return Compared((equal, Note(before.name, Tone.DIM), Note(after.name, Tone.DIM)))
     names = Note(f"- {before.name}", Tone.BAD), Note(f"+ {after.name}", Tone.GOOD)
     found = unified(before.data, after.data, before.name, after.name)[_HEAD:]

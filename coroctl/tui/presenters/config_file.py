@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms.cluster import current_version
+from coroctl.analysis.standing import release_of
 from coroctl.conf.findings import Severity
 from coroctl.conf.scanner import Kind
 from coroctl.model import NodeStatus, label
@@ -21,16 +22,22 @@ if TYPE_CHECKING:
 
 DIGITS = 12
 """Digits of a hash that are shown: as many as `coroctl conf history` shows."""
+SAYS = 36
+"""Cells for the result of the comparison."""
 COLUMNS = (
     Column("name", "Node", 10, Align.NAME),
+    Column("release", "coroctl", 7, drop=1),
     Column("version", "Loaded", 7, Align.RIGHT),
-    Column("sha256", "Sha256", DIGITS, drop=1),
-    Column("says", "Compared with this node's file", 24, grow=1),
+    Column("sha256", "Sha256", DIGITS, drop=2),
+    Column("says", "Compared with this node's file", SAYS, grow=1),
 )
 
 
 def columns(snapshot: Snapshot) -> tuple[Column, ...]:
-    return (*COLUMNS[:-1], Column("says", f"Compared with {snapshot.viewer}'s file", 24, grow=1))
+    name, release, version, sha256, _ = COLUMNS
+    width = max([release.width, *(len(_release(node, snapshot).text) for node in snapshot.nodes)])
+    says = Column("says", f"Compared with {snapshot.viewer}'s file", SAYS, grow=1)
+    return (name, Column(release.key, release.label, width, drop=release.drop), version, sha256, says)
 
 
 def rows(snapshot: Snapshot) -> list[Row]:
@@ -43,11 +50,19 @@ def _row(node: Node, snapshot: Snapshot, most: int | None) -> Row:
     version = node.config_version
     cells = (
         Cell(label(node) + ("*" if node.nodeid == snapshot.local else "")),
+        _release(node, snapshot),
         Cell("-" if version is None else f"v{version}"),
         Cell(node.config_sha256[:DIGITS] or "-"),
         _on_disk(node, snapshot) or _verdict(node, snapshot, most),
     )
     return Row(str(node.nodeid), cells)
+
+
+def _release(node: Node, snapshot: Snapshot) -> Cell:
+    if not snapshot.is_for_corolistener:
+        return Cell("-", Tone.DIM)
+    is_mixed = len({other.release for other in snapshot.nodes if other.release}) > 1
+    return Cell(release_of(snapshot, node), Tone.WARN if is_mixed else Tone.NORMAL)
 
 
 def _on_disk(node: Node, snapshot: Snapshot) -> Cell | None:
@@ -75,13 +90,15 @@ def _beside(node: Node, version: int, snapshot: Snapshot) -> tuple[str, Tone]:
         return "the file is unreadable", Tone.DIM
     if version != file.version:
         return f"{'older' if version < file.version else 'newer'} than this file", Tone.WARN
+    views = (snapshot.view_of(node.nodeid), snapshot.view_of(snapshot.local))
+    is_hashed = all(view and dict(view.files).get(file.file) for view in views)  # `_on_disk` has compared them.
     if not node.config_sha256:
-        views = (snapshot.view_of(node.nodeid), snapshot.view_of(snapshot.local))
-        is_hashed = all(view and dict(view.files).get(file.file) for view in views)  # `_on_disk` has compared them.
         return f"same version; {'same file on disk' if is_hashed else 'content not compared'}", Tone.NORMAL
     if node.config_sha256 != file.sha256:
         return "DIFFERS: same version, other content", Tone.WARN
-    return "identical", Tone.GOOD
+    if is_hashed or node.nodeid == snapshot.local:
+        return "identical", Tone.GOOD
+    return "same as loaded; disk not compared", Tone.NORMAL
 
 
 def summary(snapshot: Snapshot, reading: Reading | None) -> tuple[Note, ...]:

@@ -74,5 +74,5 @@ class Difference(Page):
         if here.reason:
             raise CoroctlError(here.reason)
         state = "on its disk" if there.on_disk else "as loaded there"
-        after = Side(f"{self._called}: version {there.version}, {state}", there.data)
+        after = Side(f"{self._called}: version {there.version}, {state}", there.data, there.on_disk)
         return compared(Side(f"{local.file} of {self._compared.snapshot.viewer}", here.data), after)

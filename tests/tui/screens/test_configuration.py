@@ -95,9 +95,19 @@ def test_each_node_is_compared_by_content(cluster: Snapshot) -> None:
     says = [row.cells[-1].text for row in config_file.rows(cluster)]
     assert says == [
         "DIFFERS: same version, other content",
-        "identical",
+        "same as loaded; disk not compared",
         "STALE: older than this file",
     ]
+
+
+def test_only_a_file_whose_disk_was_read_is_called_identical(cluster: Snapshot) -> None:
+    seen_from_second = cluster._replace(local=cluster.nodes[1].nodeid)
+    assert config_file.rows(seen_from_second)[1].cells[-1].text == "identical"
+    assert "as loaded" in compared(Side("here", b""), Side("n2", b"", on_disk=False)).notes[0].text
+
+
+def test_each_node_has_its_release() -> None:
+    assert config_file.rows(changed(TWO, release="0.3.1"))[1].cells[1].text == "0.3.1"
 
 
 def test_without_corolistener_only_versions_are_compared(cluster: Snapshot) -> None:
