@@ -82,7 +82,7 @@ TASKS: Final = (
     Task("Undo a change of the settings", "conf restore N", "", "undo rollback revert restore; config",
          ChangeKind.RESTORE),
     Task("Add a node", "node add NAME ADDRESS", "", "add join; new", ChangeKind.NODE_ADD),
-    Task("Remove a node", "node remove NODE", "", "remove delete decommission", ChangeKind.NODE_REMOVE),
+    Task("Remove {}", "node remove {}", "", "remove delete decommission", ChangeKind.NODE_REMOVE),
     Task("Test the fence agents", "fence test", "", "fence fencing stonith ipmi"),
     Task("List the nodes", "-l", "", "list ls nodes member"),
     Task("Collect files for a bug report", "report", "", "report support sosreport bundle"),

@@ -16,6 +16,7 @@ from coroctl.catalogue.row import Severity
 from coroctl.changes import IN_CONSOLE, OF_A_PAUSE, PROCEDURES, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, label
+from coroctl.shell_commands import word
 from coroctl.tui.follower import Follower
 from coroctl.tui.messages import (
     ActionEnded,
@@ -29,7 +30,7 @@ from coroctl.tui.messages import (
     VmOpened,
     Wanted,
 )
-from coroctl.tui.offers import offers, targets, vm_offers
+from coroctl.tui.offers import offers, offers_removal, targets, vm_offers
 from coroctl.tui.presenters.change_dialog import help_of
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
@@ -265,9 +266,11 @@ class ClusterApp(TerminalApp):
             self._open_menu(screen, message)
 
     def _open_menu(self, screen: ActingScreen, wanted: Wanted) -> None:
-        """Offer the actions that apply and, for a VM, the details of its node."""
+        """Offer the actions that apply, the details of a VM's node, and the command that removes a dead node."""
         kinds = tuple(ChangeKind)
         keys = {kind: key_of(screen, name_of(kind)) for kind in kinds}
+        removal_place = len(kinds) + 1
+        removal = ("node", "remove", wanted.label)
 
         def menu(view: View) -> dict[int, Choice]:
             node = view.snapshot.node(wanted.node)
@@ -277,11 +280,16 @@ class ClusterApp(TerminalApp):
             }
             if (host := view.snapshot.node(wanted.runs_on)) is not None:
                 listed[len(kinds)] = Choice(f"Open {label(host)}", "show the details of the VM's node")
+            if node is not None and offers_removal(view, node):
+                listed[removal_place] = Choice("Remove", f"copy: coroctl {' '.join(map(word, removal))}")
             return listed
 
         def choose(place: int) -> None:
             if place < len(kinds):
                 self._act(wanted, kinds[place])
+            elif place == removal_place:
+                command = ("coroctl", *getattr(self.cluster, "options", ()), *removal)
+                self.call_next(self.copy_to_clipboard, " ".join(map(word, command)))
             elif wanted.runs_on is not None:
                 self.post_message(Opened(wanted.runs_on))
 

@@ -47,6 +47,11 @@ def offers(view: View, node: Node) -> tuple[ChangeKind, ...]:
     return tuple(one for one in IN_CONSOLE if applies[one])
 
 
+def offers_removal(view: View, node: Node) -> bool:
+    """Return True if the node is gone, and the others could remove it. The console only copies that command."""
+    return bool(offers(view, node)) and standing(view.snapshot, node) in (Standing.OFFLINE, Standing.FENCED)
+
+
 def vm_offers(view: View, runs_on: NodeId | None) -> tuple[ChangeKind, ...]:
     """Return the actions that apply to a VM on that node."""
     possible = (one for one in ON_VMS if "node" not in one.arguments or targets(view, runs_on))

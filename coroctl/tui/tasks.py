@@ -18,7 +18,7 @@ from coroctl.model import NodeId, NodeStatus, Role, label, named
 from coroctl.shell_commands import word
 from coroctl.tui.legend import LEGEND
 from coroctl.tui.messages import Opened, ResourceOpened, ShellWanted, VmOpened, Wanted
-from coroctl.tui.offers import offers, vm_offers
+from coroctl.tui.offers import offers, offers_removal, vm_offers
 from coroctl.tui.presenters import resources
 from coroctl.tui.screens.configuration import ConfigurationScreen
 from coroctl.tui.screens.history import HistoryScreen
@@ -94,6 +94,9 @@ class ClusterTasks:
         others: list[Item] = []
         for task in TASKS:
             found = sorted(self._items(task, view), key=lambda one: one.subject != self._selected)
+            if view is not None and task.change is ChangeKind.NODE_REMOVE:
+                gone = {label(node) for node in view.snapshot.nodes if offers_removal(view, node)}
+                found.sort(key=lambda item: item.subject not in gone)
             listed += found[:1]
             others += found[1:]
             if view is not None and task.binding == "maintenance":
@@ -112,13 +115,9 @@ class ClusterTasks:
         app, place = self._app, task.binding.replace("-", "_")
         if task.change is not None and self.why_no_actions(view):
             return
-        if "{}" in task.title:
+        if "{}" in task.title or task.change in OF_A_PAUSE:
             if view is not None:
                 yield from self._of_vms(task, view) if task.change in ON_VMS else self._of_nodes(task, view)
-        elif task.change in OF_A_PAUSE:
-            master = view.snapshot.node(view.snapshot.master) if view else None
-            if view and master and (does := self._on_node(task, view, master)):
-                yield self._item(task, does)
         elif place in _PAST:
             yield self._item(task, partial(app.action_open, _PAST[place]))
         elif place in app.places:
@@ -135,7 +134,12 @@ class ClusterTasks:
 
     def _of_nodes(self, task: Task, view: View) -> Iterator[Item]:
         for node in view.snapshot.nodes:
-            if (does := self._on_node(task, view, node)) is not None:
+            if task.change in OF_A_PAUSE:  # It concerns the service, so it is listed once and names no node.
+                if node.role is Role.MASTER and (does := self._on_node(task, view, node)):
+                    yield self._item(task, does)
+            elif not task.binding:
+                yield self._item(task, None, label(node))
+            elif (does := self._on_node(task, view, node)) is not None:
                 is_of_all = task.change is ChangeKind.DRILL and node.role is Role.MASTER
                 shown = task._replace(title="Drill: test all standbys", command="drill") if is_of_all else task
                 yield self._item(shown, does, label(node))

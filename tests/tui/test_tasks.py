@@ -12,12 +12,12 @@ from coroctl.analysis.task_search import search
 from coroctl.catalogue.tasks import ON_COMMAND_LINE, TASKS, Task
 from coroctl.changes import IN_CONSOLE, ON_VMS
 from coroctl.control.access.remote import RemoteCluster
-from coroctl.model import NodeStatus
+from coroctl.model import NodeStatus, Trouble
 from coroctl.tui.keys import catalogue
 from coroctl.tui.profile import Profile
 from coroctl.tui.screens.tasks import TasksScreen, TaskTable
 from coroctl.tui.terminal import clipboard
-from tests.alarms.build import TWO, WELL, changed
+from tests.alarms.build import THREE, TWO, WELL, changed
 from tests.completion import whole_parser
 from tests.tui.feeds import shows
 from tests.tui.managed import pacemaker, proxmox
@@ -157,6 +157,36 @@ async def test_a_copied_command_names_the_host_and_users_keys_win():
         assert isinstance(pilot.app.screen, TasksScreen)
         await pilot.press("escape", "y")
         assert (pilot.app.screen.pane.page_name, pilot.app.clipboard) == ("links", "coroctl --host root@n1 links")
+
+
+@pytest.mark.parametrize("keys", [("m", "end"), ("up", "?", *"/remove")])
+async def test_the_command_that_removes_a_dead_node_has_its_name(keys):
+    stand = Stand("/nonexistent")
+    async with stand.console().run_test(size=(80, 24)) as pilot:
+        await stand.show(pilot)
+        stand.feed.say(changed(TWO, SERVING, status=NodeStatus.LEFT, role=None, heard_ms=None))
+        await shows(pilot, "offline")
+        await pilot.press(*keys)
+        await shows(pilot, "coroctl node remove node2")
+        if "?" in keys:
+            await shows(pilot, " /remove")
+        await pilot.press("enter")
+        await shows(pilot, "sent to the terminal")
+        assert pilot.app.clipboard == "coroctl node remove node2"
+    assert stand.operator.looked == []
+
+
+async def test_the_next_step_and_the_menu_lead_a_failed_node_to_its_drill():
+    stand = Stand("/nonexistent")
+    async with stand.console().run_test(size=(80, 24)) as pilot:
+        await stand.show(pilot)
+        failure = Trouble("", code="HAS_FAILED")
+        stand.feed.say(changed(THREE, WELL, eligible=False, barred="has-failed", alarms=(failure,)))
+        await shows(pilot, "coroctl drill n3")
+        await pilot.press("end", "m")
+        await shows(pilot, "clear its failure")
+        await pilot.press("escape", "x")
+        await shows(pilot, "Drill n3")
 
 
 async def test_a_guest_is_found_by_its_id():

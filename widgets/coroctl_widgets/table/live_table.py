@@ -314,6 +314,8 @@ class LiveTable(RowList):
             self.action_move(1 if event.key == "down" else -1)
         elif event.key in ("enter", "escape"):
             self._end_filter(keep=event.key == "enter")
+        elif self._finder and event.character == "/" and not self._editor.text:
+            return  # The prompt's slash reads as the key that begins a search.
         else:
             self._editor.press(event.key, event.character)
             self._set_filter(self._editor.text)
