@@ -667,7 +667,7 @@ async def test_the_next_step_is_one_key_away(stand: Stand) -> None:
 
 
 @pytest.mark.parametrize(
-    ("action", "fate"), [(ChangeKind.SUSPEND, "be suspended"), (ChangeKind.PRIORITY, "become a standby")]
+    ("action", "fate"), [(ChangeKind.SUSPEND, "be suspended"), (ChangeKind.PRIORITY, "become a slave")]
 )
 def test_the_dialog_says_what_becomes_of_the_master(action: ChangeKind, fate: str) -> None:
     sheet = preflight_dialog(OperationRequest(action, NodeId(1)), PREFLIGHT, "n1", {NodeId(1): "n1", NodeId(2): "n2"})

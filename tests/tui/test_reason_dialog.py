@@ -15,7 +15,14 @@ from tests.tui.test_actions import PREFLIGHT, WELL, Stand, dialog, until
 
 
 @pytest.mark.parametrize(
-    ("keys", "reason"), [((), ""), (("tab", *"fan", "enter"), "fan"), (("tab", "f", "escape"), "")]
+    ("keys", "reason"),
+    [
+        ((), ""),
+        (("tab", *"fan", "enter"), "fan"),
+        (("tab", "f", "escape"), ""),
+        (("tab", "f", "tab"), "f"),
+        (("tab", "tab"), ""),
+    ],
 )
 async def test_a_reason_is_optional_and_is_checked_with_the_change(keys, reason):
     stand = Stand("/nonexistent")

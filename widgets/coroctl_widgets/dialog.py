@@ -299,7 +299,9 @@ class ConfirmDialog(LineWidget, can_focus=True):
         sheet, typed = self.sheet, self.typed
         if not sheet.accept:
             self.post_message(self.Dismissed())
-        elif sheet.entry is None or (typed == sheet.entry.wanted if sheet.entry.wanted else typed or sheet.entry.optional):
+        elif sheet.entry is None or (
+            typed == sheet.entry.wanted if sheet.entry.wanted else typed or sheet.entry.optional
+        ):
             self.post_message(self.Accepted(typed))
         else:
             self._replace = bool(typed)

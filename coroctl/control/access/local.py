@@ -133,7 +133,7 @@ class LocalCluster(Watch):
             names = {node.nodeid: label(node) for node in snapshot.nodes if node.heard_ms is not None}
             groups = [(name, {node: name}) for node, name in names.items() if node != snapshot.local]
             found += [
-                Log(name, whose, f"{name} of {whose}, the newest lines", partial(self._fetched, snapshot, name, nodes))
+                Log(name, whose, f"{name} of {whose}", partial(self._fetched, snapshot, name, nodes))
                 for whose, nodes in (*groups, ("all nodes", names))
                 for name, _ in known
             ]

@@ -123,9 +123,7 @@ class RemoteCluster(RemoteFeed):
     def logs(self, snapshot: Snapshot | None) -> list[Log]:
         """Return the logs of all nodes merged, the journal first, and those of each node."""
         groups = [("all nodes", None), *((label(node), node.nodeid) for node in (snapshot.nodes if snapshot else ()))]
-        titled = [
-            (name, whose, f"{name} of {whose}, the newest lines", node) for whose, node in groups for name in LOGS
-        ]
+        titled = [(name, whose, f"{name} of {whose}", node) for whose, node in groups for name in LOGS]
         return [
             Log(name, whose, title, partial(self._open_log, name, node, title)) for name, whose, title, node in titled
         ]

@@ -30,9 +30,9 @@ _RESULTS = {Result.PASSED: Tone.GOOD, Result.FAILED: Tone.BAD, Result.SKIPPED: T
 _NONE: Final = NodeId(0)
 _NOBODY: Final[Mapping[NodeId, str]] = {}
 _WITHOUT_VMS: Final = {
-    ChangeKind.SUSPEND: "take a node out of service",
+    ChangeKind.SUSPEND: "keep it out until resumed, even if no other serves",
     ChangeKind.CONFIRM_DEAD: "confirm that a node is powered off",
-    ChangeKind.MAINTENANCE: "take a node out of service, to reboot or repair it",
+    ChangeKind.MAINTENANCE: "take it out for a reboot, only if another serves",
     ChangeKind.MAINTENANCE_END: "return a node to service",
 }
 HOPELESS = "Refused: a safety check failed, and cannot be overridden"
@@ -69,7 +69,9 @@ def reason_dialog(action: ChangeKind, name: str, wrong: str = "") -> ConfirmCont
     remarks = [Remark("The reason is shown in the status and the events.")]
     if wrong:
         remarks.append(Remark(wrong, tone=Tone.BAD))
-    return ConfirmContent(title(action, name), tuple(remarks), "", Entry("Reason"), "Preview", "No reason")
+    return ConfirmContent(
+        title(action, name), tuple(remarks), "", Entry("Reason", optional=True), "Preview", "No reason"
+    )
 
 
 def with_reason(preview: ConfirmContent, reason: str, key: str) -> ConfirmContent:
@@ -171,7 +173,7 @@ def _switchover(
     if loses and gains:
         suspends = operation.action in (ChangeKind.SUSPEND, ChangeKind.MAINTENANCE)
         is_suspended = suspends and operation.node == preflight.loses
-        fate = "be suspended" if is_suspended else "become a standby"
+        fate = "be suspended" if is_suspended else "become a slave"
         yield Remark(f"{gains} {would} become master, and {loses} {would} {fate}", strong=True)
         if len(names) <= MOST_NAMES:
             yield Remark(_line_up(names.values(), loses), "before")

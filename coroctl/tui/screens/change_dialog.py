@@ -130,7 +130,7 @@ class ActionScreen(ModalPage[None]):
                 self._ask_again(str(error))
         elif self._phase is Phase.REASON:
             try:
-                self._check(self._operation._replace(reason=checked(message.typed)))
+                self._check(self._operation._replace(reason=checked(message.typed or self._operation.reason)))
             except ActionError as error:
                 self._dialog.amend(change_dialog.reason_dialog(self._action, self._of, str(error)))
         elif self._phase is Phase.CHANGED:
@@ -168,7 +168,10 @@ class ActionScreen(ModalPage[None]):
         return super().check_action(action, parameters)
 
     def action_reason(self) -> None:
-        if self._phase is Phase.PREVIEW and self._preview.entry is not None:
+        """Go to the reason, or back to the preview with what was typed."""
+        if self._phase is Phase.REASON:
+            self._dialog.action_go_on()
+        elif self._phase is Phase.PREVIEW and self._preview.entry is not None:
             # The cluster is not followed meanwhile, and an override holds only for the checks that the user has read.
             self._operation = self._operation._replace(force=frozenset())
             self._enter(Phase.REASON, change_dialog.reason_dialog(self._action, self._of))
