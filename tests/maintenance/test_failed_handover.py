@@ -18,7 +18,7 @@ from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Settings
 from coroctl.demo import simulated
 from coroctl.demo.records import RecordingCluster
-from coroctl.model import ReplicaHealth, Trouble
+from coroctl.model import ReplicaHealth, SelfCheck, Trouble
 from coroctl.sim.clock import SECOND
 from tests.alarms.build import changed
 from tests.maintenance.test_drill import Drilled
@@ -45,6 +45,7 @@ class Breakable(Drilled):
     def __init__(self):
         self.unready = set()
         self.has_served = None
+        self.self_checks = {}
         self.warning = Trouble("no program", code="NOT_READY")
         super().__init__()
         self.home = self.master()
@@ -57,7 +58,10 @@ class Breakable(Drilled):
             node._replace(alarms=(self.warning,)) if node.nodeid in self.unready and not node.suspended else node
             for node in update.snapshot.nodes
         )
-        nodes = tuple(node._replace(has_served=self.has_served) for node in nodes)
+        nodes = tuple(
+            node._replace(has_served=self.has_served, self_check=self.self_checks.get(node.nodeid, node.self_check))
+            for node in nodes
+        )
         return update._replace(snapshot=update.snapshot._replace(nodes=nodes))
 
     def report_no_answer(self):
@@ -236,6 +240,7 @@ def test_a_successor_whose_service_never_answers_does_not_count(make):
     cluster.report_no_answer()
     why = cluster.do(BEGIN, 1).why
     assert "the service has not answered on node2. node1 was resumed" in why
+    assert "node2 serves" not in why
 
 
 def test_a_run_is_refused_while_a_storage_port_may_be_closed(make, tmp_path):
@@ -274,10 +279,47 @@ def test_an_interrupted_handover_says_how_to_get_the_service_back(make, tmp_path
     cluster.break_start(2, 3)
     procedure = rolling(cluster, tmp_path, reboots=False)
     report = cluster.do(BEGIN, 0, procedure, on_step=interrupt_at("resuming the old master node1"))
-    assert "If no other node takes over, run coroctl resume node1" in report.why
+    assert "If no other node takes over, first run coroctl resume node1" in report.why
     for _ in range(16):  # The failed nodes take turns.
         cluster.pass_time(0.5)
-        assert rolling(cluster, tmp_path).preflight(OperationRequest(BEGIN, 0)).failing(())
+        refusals = rolling(cluster, tmp_path).preflight(OperationRequest(BEGIN, 0)).failing(())
+        assert "to let node1 serve again, run coroctl resume node1" in str(refusals)
+
+
+@pytest.mark.parametrize("lasts_s", [4, 25])
+def test_a_run_spares_the_old_master_if_the_new_release_fails_some_time_after_its_start(make, tmp_path, lasts_s):
+    def crash(node):
+        cluster.break_start(node)
+        cluster.world.sim_nodes[node].deliver(ServiceLost("crashed"))
+
+    def on_step(step):
+        if step.text == "node3 is master":
+            cluster.world.timeline.after(lasts_s * SECOND, crash, 3)
+
+    cluster = make(witness=True)
+    report = cluster.do(BEGIN, 0, rolling(cluster, tmp_path, reboots=False), on_step=on_step)
+    assert (report.verdict, ran(tmp_path), cluster.master()) == ("failed", ["node1", "node3"], 2)
+
+
+def test_a_run_fails_if_an_updated_node_breaks_while_the_last_one_is_updated(make, tmp_path):
+    cluster = make()
+    report = cluster.roll(tmp_path, lambda node: cluster.unready.update({3} if node == 1 else ()))
+    assert (report.verdict, ran(tmp_path)) == ("failed", ["node2", "node3", "node1"])
+    assert report.why.startswith("node3 has a new fault after its update: not ready")
+    assert report.why.endswith("the same command would begin a new run")
+    assert "continuing" not in report.why
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "verdict"), [(None, SelfCheck.GUESSED, "ok"), (SelfCheck.GUESSED, None, "failed")]
+)
+def test_an_old_fault_stops_a_run_only_if_it_has_become_graver(make, tmp_path, before, after, verdict):
+    """A daemon of 0.2.0 does not say that a missing path is only a guess."""
+    cluster = make()
+    cluster.unready.add(3)
+    cluster.self_checks[3] = before
+    report = cluster.roll(tmp_path, lambda _node: cluster.self_checks.update({3: after}))
+    assert report.verdict == verdict, report.why
 
 
 def test_a_run_stops_at_the_first_broken_node_also_when_it_is_repeated(make, tmp_path):

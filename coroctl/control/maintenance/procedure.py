@@ -19,8 +19,7 @@ from coroctl.analysis.forecast.values import Outcome
 from coroctl.analysis.vms import VmList
 from coroctl.changes import ChangeKind
 from coroctl.control.change import Report, Step
-from coroctl.control.handover import who_serves
-from coroctl.control.maintenance import plan, readiness, steps
+from coroctl.control.maintenance import plan, readiness, steps, succession
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
 from coroctl.control.maintenance.succession import Succession
 from coroctl.control.operations import OperationRequest, check_force, command_line
@@ -35,7 +34,7 @@ if TYPE_CHECKING:
 
     from coroctl.control.access.interface import Changes, ClusterAccess
     from coroctl.control.preflight import PreflightResult
-    from coroctl.model import NodeId, Snapshot
+    from coroctl.model import Node, NodeId, Snapshot
 
 LOOK_S: Final = 0.5
 TIMEOUT_S: Final = 900.0
@@ -101,6 +100,7 @@ class Procedure:
             resumption = self.changes.preflight(OperationRequest(ChangeKind.RESUME, node))
             return plan.to_return(situation, node, resumption, with_vms=self._with_vms)
         suspension = self.changes.preflight(OperationRequest(ChangeKind.SUSPEND, node, reason=operation.reason))
+        self._host = suspension.host
         found = plan.to_leave(situation, node, suspension, self.objection(situation, node))
         if isinstance(first := steps.begin(situation, node, situation.closed()), Do):
             known = {one.name for one in found.checks}
@@ -121,6 +121,8 @@ class Procedure:
         if found.verdict is ok_to_stop.Verdict.YES:
             return ""
         why = ok_to_stop.summary(found, snapshot)
+        if snapshot.master is None and _is_unused(situation.node(node)):  # as after an interrupted handover
+            return f"{why}; to let {situation.name(node)} serve again, run {self._resumption(situation, node)}"
         if others := [situation.name(one) for one in situation.closed() if one != node]:
             off = listed([*others, situation.name(node)])
             return f"{listed(others)} {agreeing(len(others), 'is', 'are')} in maintenance; with {off} off, {why}"
@@ -153,9 +155,13 @@ class Procedure:
         """Empty and suspend a node whose maintenance has begun. A master that is still needed is resumed."""
         self.follow(partial(steps.explain, nodeid=node, reason=self._reason))
         leave = partial(steps.leave, nodeid=node, may_restart=plan.RESTART in self._force, reason=self._reason)
-        try:
+
+        def until_handed_over(situation: Situation) -> Next:
             # A suspended master that keeps the lease for want of a successor never shows as suspended.
-            situation = self.follow(lambda now: None if self._leaving and now.node(node).suspended else leave(now))
+            return None if self._leaving and situation.node(node).suspended else leave(situation)
+
+        try:
+            situation = self.follow(until_handed_over)
             if self._leaving:
                 self._await_successor(situation)
         except Stopped as error:
@@ -322,15 +328,21 @@ class Procedure:
         begun = [node for node, record in marked if record.stage is not Stage.QUEUED]
         states = "".join(f". {label(node)}: {steps.standing_of(situation, node)}" for node in begun)
         states += f". Not started: {listed(queued)}" if queued else ""
-        states = f". Now {who_serves(situation.snapshot)}{states}"
+        states = f". Now {succession.standing(situation.snapshot)}{states}"
         if self._leaving and situation.snapshot.master in (None, self._leaving):
-            resumption = OperationRequest(ChangeKind.RESUME, self._leaving)
-            command = command_line(resumption, situation.name(self._leaving), self._host)
-            states += f". If no other node takes over, run {command}"
+            states += f". If no other node takes over, first run {self._resumption(situation, self._leaving)}"
         return f"{states}. {self._advice(situation)}"
+
+    def _resumption(self, situation: Situation, node: NodeId) -> str:
+        return command_line(OperationRequest(ChangeKind.RESUME, node), situation.name(node), self._host)
 
     def _advice(self, situation: Situation) -> str:  # noqa: ARG002
         return "Run the same command again to continue"
+
+
+def _is_unused(node: Node) -> bool:
+    """Whether a maintenance has suspended the node, and no command is known to be running on it."""
+    return node.suspended and node.maintenance is not None and node.maintenance.stage is Stage.OUT
 
 
 def _hands_over(operation: OperationRequest, preflight: PreflightResult, situation: Situation) -> bool:

@@ -51,8 +51,8 @@ def _passes(obstacle: Obstacle) -> bool:
 
 
 def _not_among(found: Sequence[Obstacle], before: Sequence[Obstacle]) -> list[Obstacle]:
-    known = {(fault.kind, fault.code) for fault in before}
-    return [fault for fault in found if (fault.kind, fault.code) not in known]
+    """Return the faults that are new, or graver than before."""
+    return [fault for fault in found if not any(old.code == fault.code and old.kind <= fault.kind for old in before)]
 
 
 class Comeback:
@@ -130,17 +130,17 @@ class UpdatedNodes:
         """Return None if none of them has a new fault. Raises Stopped if one has, unless that may still pass."""
         for node in situation.snapshot.nodes:
             if new := self.new_faults(situation, node.nodeid):
-                return self._wait_or_stop(node, new, now)
+                return self._wait_or_stop(situation, node, new, now)
         self._faulty_since = None
         return None
 
-    def _wait_or_stop(self, node: Node, new: list[Obstacle], now: float) -> Wait:
+    def _wait_or_stop(self, situation: Situation, node: Node, new: list[Obstacle], now: float) -> Wait:
         if self._faulty_since is None:
             self._faulty_since = now
         has_failed = any(fault.kind is Takeover.HAS_FAILED for fault in new)
         if not has_failed and now - self._faulty_since < GRACE_S:
             return Wait(described(node, new))
-        raise Stopped(
-            f"{label(node)} has a new fault after its update: {new[0].text}."
-            " Repair it first: continuing updates the remaining nodes"
-        )
+        fault = f"{label(node)} has a new fault after its update: {new[0].text}"
+        if any(other.maintenance for other in situation.snapshot.nodes):
+            raise Stopped(f"{fault}. Repair it first: continuing updates the remaining nodes")
+        raise Stopped(fault)

@@ -23,6 +23,7 @@ from coroctl.control.drill.evidence import owes_test
 from coroctl.control.maintenance import plan, readiness, steps
 from coroctl.control.maintenance.procedure import REFUSED_S, Procedure
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
+from coroctl.control.maintenance.succession import NEW_RELEASE_STEADY_S, Succession
 from coroctl.control.operations import ALL_NODES, OperationRequest, check_force
 from coroctl.errors import CoroctlError
 from coroctl.model import Maintenance, NodeId, Stage, label
@@ -219,6 +220,7 @@ class Rolling(Procedure):
                 comeback = readiness.AfterUpdate(self.clock, before, is_forced=readiness.READY in self._force)
                 self.tell(self.bring_back(node.nodeid, comeback, despite_command=True))
                 situation = self.follow(lambda _situation: None)
+            self._judge_updated_nodes()  # The release may have failed while the last node was being updated.
         faulty = _faulty(situation)
         return f"all nodes are back in service{faulty and f', but not all are ready ({faulty})'}"
 
@@ -235,7 +237,8 @@ class Rolling(Procedure):
 
     def _await_successor(self, situation: Situation) -> None:
         """The switchover is the first start of the new release. If it fails anywhere, the old master keeps its own."""
-        super()._await_successor(situation)
+        succession = Succession(situation.snapshot, self.clock, NEW_RELEASE_STEADY_S)
+        self.follow(succession.step, self.timeout_s + NEW_RELEASE_STEADY_S)
         self._judge_updated_nodes()
 
     def _judge_updated_nodes(self) -> None:
@@ -254,6 +257,8 @@ class Rolling(Procedure):
 
     def _advice(self, situation: Situation) -> str:
         """Ask the preflight of the cancellation what it needs now."""
+        if not _is_unfinished(situation):
+            return "No node is left in the queue: the same command would begin a new run"
         cancel = OperationRequest(ChangeKind.MAINTENANCE_END, NodeId(0), words=("--all",))
         try:
             if self._claimant.has_rival():
