@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.service.endings import Ending, ending_of, has_crashed
-from coroctl.daemon.service.restarts import Restarts
+from coroctl.daemon.service.restarts import Phase, Restarts
 from coroctl.daemon.service.service_set import failed, is_down
 from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError, Unit
 from coroctl.system_calls import pidfd_open
@@ -60,7 +60,7 @@ class UnitWatch:
         await self._update()
         crash = self._crash
         self._crash = ""
-        others = [member for member in self._members if not self._is_on_request(member.unit)]
+        others = [member for member in self._members if not self._is_excused(member.unit)]
         down = failed(others) if others == self._members else next(filter(is_down, others), None)
         return _how_it_ended(down) if down else crash
 
@@ -126,6 +126,14 @@ class UnitWatch:
         self.restarts.seen(unit, time.monotonic(), is_new_run=is_new_run, was_stopped=was_stopped)
         if self.restarts.awaited is not None:
             self.restarting.set()
+
+    def _is_excused(self, unit: Unit) -> bool:
+        """Return True if it is no failure, at least for now, that the unit does not run."""
+        if unit.ended and unit.Id not in self._runs:
+            # It ended before this watch began, as in a pause. Reporting that would kill a member in mid-stop or start.
+            awaited = self.restarts.awaited
+            return awaited is not None and awaited.phase in (Phase.STOPPING, Phase.QUEUED, Phase.STARTING)
+        return self._is_on_request(unit)
 
     def _is_on_request(self, unit: Unit) -> bool:
         """Return True if the unit was stopped on request, or is between the two halves of a restart."""

@@ -190,6 +190,20 @@ async def test_a_restart_excuses_no_crash_of_another_member(units):
         assert lost[0].why == f"{OTHER} has ended (signal 9)"
 
 
+async def test_the_end_of_a_pause_lets_a_member_finish_its_stop(units):
+    async with watched(units, server() | {OTHER: SLEEP}, f"{UNIT} {OTHER}") as (watch, lost):
+        watch.pause(on=True)
+        systemctl("stop", OTHER)
+        HOLD_STOP.touch()
+        systemctl("stop", "--no-block", UNIT)
+        watch.pause(on=False)
+        await until(lambda: lost or watch.interruption == f"{UNIT} is stopping")
+        assert not lost
+        HOLD_STOP.unlink()
+        await until(lambda: lost)
+        assert lost[0].why.startswith(f"{OTHER} has ended")
+
+
 async def test_a_restarted_daemon_takes_over_a_service_that_somebody_else_is_stopping(units):
     async with watched(units, server()) as (watch, _):
         HOLD_STOP.touch()
