@@ -80,7 +80,8 @@ def test_the_common_commands_work_on_a_node_and_check_from_outside(make_lab, tmp
     node = next(name for name in ("node2", "node1") if lab.roles("node3")[lab.plan.node(name).nodeid] != "M")
     for command, printed in TYPED.items():
         words = shlex.split(command.replace("NODE", node).replace("CODE", "margin"))
-        words += ["--yes"] * (words[1] in ("pause", "drill", "promote", "maintenance", "suspend", "resume"))
+        if words[1] in ("pause", "drill", "promote", "maintenance", "suspend", "resume"):
+            words.append("--yes")
         words += ["--ignore", "starved"] * (words[1] == "check")
         answer = lab.ask("node3", "env", "-C", "/root", *words, timeout_s=120)
         assert (answer.returncode, printed in answer.stdout) == (0, True), answer

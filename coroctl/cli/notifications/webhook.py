@@ -46,7 +46,8 @@ def checked_url(text: str) -> str:
     """Return the URL if it can be posted to. Raises ArgumentTypeError, without the URL: it may contain a password."""
     try:
         parts = urlsplit(text)
-        host, _ = (parts.hostname or "").encode("idna"), parts.port
+        host = (parts.hostname or "").encode("idna")
+        _ = parts.port  # Reading it validates it.
     except ValueError:
         raise argparse.ArgumentTypeError(
             "the URL has an invalid host or port; in a password, write / ? # [ ] as %2F %3F %23 %5B %5D"

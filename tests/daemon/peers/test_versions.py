@@ -123,7 +123,8 @@ def test_a_downgraded_peer_is_followed_despite_a_late_datagram_of_its_former_inc
 
 
 def test_a_late_datagram_from_before_an_upgrade_gives_the_core_no_older_format(wire, one):
-    former, two = Daemon(wire, TWO, OLDEST), Daemon(wire, TWO)
+    former = Daemon(wire, TWO, OLDEST)
+    two = Daemon(wire, TWO)
     two.beat()
     former.beat()
     assert one.beat() == [(ONE, VERSION)]

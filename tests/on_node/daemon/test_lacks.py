@@ -114,7 +114,7 @@ def test_every_caller_names_the_same_lack(keys, words, command, tmp_path, capsys
     assert against(needs(), needs(**keys)) == [lack.text]
     assert in_plan(keys) == [f"n7: {lack.text}"] * is_certain
     has_alarm = lack.has_alarm or lack.key in ("standby_service", "node_check", "fence_conf")
-    assert asyncio.run(watch.unmet(needs(**keys))) == [lack] * (not has_alarm)
+    assert asyncio.run(watch.unmet(needs(**keys))) == ([] if has_alarm else [lack])
     assert (lack.text in "".join(map(str, service_units.findings(conf(**keys), "conf")))) is (lack.key in UNITS)
     if keys.keys() <= OPTIONS.keys():
         (tmp_path / "bare").write_bytes(BARE)
