@@ -342,7 +342,7 @@ class Procedure:
 
 def _is_unused(node: Node) -> bool:
     """Whether a maintenance has suspended the node, and no command is known to be running on it."""
-    return node.suspended and node.maintenance is not None and node.maintenance.stage is Stage.OUT
+    return bool(node.suspended) and node.maintenance is not None and node.maintenance.stage is Stage.OUT
 
 
 def _hands_over(operation: OperationRequest, preflight: PreflightResult, situation: Situation) -> bool:
