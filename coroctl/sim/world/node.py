@@ -89,6 +89,7 @@ class SimNode:
         cluster.address_changed(self)
         view = cluster.corosync.views.get(self.node)
         gone = self.node in cluster.corosync.down or self.node in cluster.corosync.frozen
+        has_service = self.services.service_runs and not self.services.was_told_to_stop
         self.state, actions = boot(
             Start(
                 self.node,
@@ -100,7 +101,7 @@ class SimNode:
                 self.run,
                 view.members if view and not gone else frozenset(),
                 bool(view and view.quorate and not gone),
-                self.kernel.address and (self.services.service_runs or not cluster.template.service),
+                self.kernel.address and (has_service or not cluster.template.service),
                 self.disk.staged,
                 cluster.mutation_flags,
                 self.services.shared_disk,

@@ -76,6 +76,8 @@ class Services:
     def __init__(self, sim_node: SimNode) -> None:
         self.sim_node = sim_node
         self.service_runs = False
+        self.was_told_to_stop = False
+        """Whether a stop was requested since the last start. A restarted daemon does not take over such a service."""
         self.shared_disk = False
         """Whether the service mounts a block device. Only tests have one."""
         self.paused = False
@@ -88,7 +90,10 @@ class Services:
         sim_node, what = self.sim_node, action.step
         if what is Step.START_SERVICE:
             self.attempt += 1
-        elif what is not Step.STOP_SERVICE:
+            self.was_told_to_stop = False
+        elif what is Step.STOP_SERVICE:
+            self.was_told_to_stop = True
+        else:
             self.apply(action)
         sim_node.cluster.timeline.after(self.takes(what), self.end, sim_node.incarnation, action, self.attempt)
 
