@@ -27,7 +27,7 @@ def request(duration: str, reason: str) -> OperationRequest:
 def _seconds(duration: str) -> int:
     """A bare number is refused: whoever meant minutes would lose the pause in the middle of the work."""
     if not re.fullmatch(f"(?:{_PART})+", duration):
-        raise ActionError(f"{quoted(duration)} is not a duration such as 90s, 30m or 1h30m")
+        raise ActionError(f"{quoted(duration)} is not a duration with a unit, such as 90s, 30m or 1h30m")
     seconds = round(sum(float(number) * _UNITS_S[unit] for number, unit in re.findall(_PART, duration)))
     if not 1 <= seconds <= LONGEST_PAUSE_S:
         raise ActionError(f"a pause lasts from 1s to {LONGEST_PAUSE_S // 3600}h; to extend one, pause again")

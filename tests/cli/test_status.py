@@ -30,7 +30,7 @@ from coroctl.model import (
     Trouble,
 )
 from coroctl.sources.config.snapshot import from_file, with_configuration
-from coroctl.words import moment
+from coroctl.words import moment, to_the_second
 
 UP = Link(0, "10.0.0.1", "10.0.0.2", True, True, 1446, 120, 1, 0)
 DOWN = Link(1, "10.1.0.1", "10.1.0.2", True, False, 1446, 1500, 2, 2)
@@ -247,7 +247,8 @@ def test_plain_status_has_the_service_above_the_nodes_and_no_internals() -> None
 def test_a_failed_service_is_followed_by_its_own_error() -> None:
     failed = RULED._replace(nodes=(RULED.nodes[0], RULED.nodes[1]._replace(alarms=(Trouble("", code="SERVICE"),))))
     printed = status.lines(failed, errors=(ServiceError(NodeId(2), 0, "vmmgr.service", "unknown option"),))
-    assert printed[2:4] == ["  service   vmmgr.service has failed on n2", '  error     on n2: "unknown option"']
+    assert printed[2] == "  service   vmmgr.service has failed on n2"
+    assert printed[3] == f'  error     on n2 at {to_the_second(0, now=10**9)}: "unknown option"'
 
 
 EXAMPLE = "totem {\ncluster_name: debian\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n"

@@ -414,6 +414,7 @@ def test_a_run_that_cures_failed_standbys_stops_at_once_and_its_advice_works(mak
     assert "node1: still in service, but marked for maintenance" in why
     assert "run coroctl drill node" in why
     assert "Your command may be the cause" in why
+    assert "not again on the finished nodes" in why
     assert cluster.do(END, 0, EndOfAll(cluster)).done
     plan = rolling(cluster, tmp_path, reboots=False).preflight(OperationRequest(BEGIN, 0))
     checks = "\n".join(check.reason for check in plan.checks)

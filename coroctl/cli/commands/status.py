@@ -27,7 +27,7 @@ from coroctl.cli.service_errors import errors_for
 from coroctl.cli.text import optional, table
 from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, Source, View, label, named
 from coroctl.sources.snapshot_json import to_json
-from coroctl.words import moment, plain, plural, reason_on
+from coroctl.words import moment, plain, plural, reason_on, to_the_second
 
 if TYPE_CHECKING:
     from coroctl.typed_json import Json
@@ -335,10 +335,15 @@ def _service(snapshot: Snapshot, error: ServiceError | None) -> list[tuple[str, 
         return []
     return [
         ("service", plain(f"{mastership.service} {_condition(snapshot)}") if mastership.service else "none configured"),
-        ("error", plain(f'on {named(snapshot, error.node)}: "{error.text}"') if error else ""),
+        ("error", plain(_quoted(snapshot, error)) if error else ""),
         ("master", _master(snapshot, mastership)),
         *(("also", plain(f"{ip.with_prefix} on {ip.device}")) for ip in mastership.virtual_ips[1:]),
     ]
+
+
+def _quoted(snapshot: Snapshot, error: ServiceError) -> str:
+    """The time shows whether the error is older than a repair."""
+    return f'on {named(snapshot, error.node)} at {to_the_second(error.at, time.time())}: "{error.text}"'
 
 
 def _condition(snapshot: Snapshot) -> str:

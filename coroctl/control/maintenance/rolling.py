@@ -278,7 +278,10 @@ class Rolling(Procedure):
         again = f"{run} the same command again{host and f', with{host},'} to continue"
         advice = f"{again}, or cancel with coroctl{host} maintenance --all --end{forced}"
         if heir is not None and self._updated.new_faults(situation, heir):
-            return f"Your command may be the cause, and continuing runs it on the master, too. {advice}"
+            return (
+                "Your command may be the cause. Continuing runs it on the master, but not again on the finished nodes;"
+                f" to give them another release, cancel and begin a new run. {advice}"
+            )
         return advice
 
     def _service(self, node: Node) -> None:
