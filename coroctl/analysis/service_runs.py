@@ -24,6 +24,7 @@ MOST_TEXT: Final = 300
 ERR: Final = 3
 INFO: Final = 6
 """Priorities of syslog."""
+_KILLED: Final = "status=9/KILL"
 
 _ACCESS: Final = re.compile(
     r'HTTP/[\d.]+"? +(?:- )?\d{3}\b|\b(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) +"?/'
@@ -41,13 +42,20 @@ _ASIDE: Final = re.compile(
     r"|\b(?:0|no|without) (?:errors?|failed)\b"
 )
 """Lines that call themselves less than an error, and PostgreSQL's errors that end only one session."""
+_ERROR_LEVEL: Final = re.compile(r"(?<![.\w])(?:ERROR\b|error[:\]])")
+"""A line's level, as opposed to a logger's name such as uvicorn.error."""
+_INTRODUCTION: Final = re.compile(r"Traceback \(most recent|[Uu]sage\b")
+"""The indented lines after such a line are source code or options."""
 _SUMMARY: Final = re.compile(
     r"test failed|still could not bind|contains errors|could not start server|could not create any|examine the log"
     r"|fatal errors found|errors?(?:\(s\))? found in|action '\w+' failed|may have more information|failed to boot"
-    r"|\] aborting$|^(?:exiting|aborting|exit status \d+)\W*$",
+    r"|pg_ctl start .* exited with status|AH0001[45]:|some protocols failed"
+    r"|could not create the java|a fatal exception has"
+    r"|unsupported storage engine|as a storage engine failed|mysql\.plugin table|plugin initialization aborted"
+    r"|another server running|\] aborting$|^(?:exiting|aborting|exit status \d+)\W*$",
     re.IGNORECASE,
 )
-"""Lines that follow the real error, and say less."""
+"""Lines that accompany the real error, and say less."""
 _FATAL: Final = re.compile(
     r"(?i:\b(?:emerg|fatal|panic|crit|critical)\b)|\[ALERT\]"
     r'|^(?:Caused by: |Exception in thread ".*?" )?[\w.$]*(?:Error|Exception)(?: \[\w+\])?(?::|$)'
@@ -63,11 +71,13 @@ _PROGRESS: Final = re.compile(
     re.IGNORECASE,
 )
 _STAMP: Final = re.compile(
-    r"^\[?\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d[.,\d]*"
+    r"^\[?\d{4}[-/]\d\d[-/]\d\d[ T]\d?\d:\d\d:\d\d[.,\d]*"
     r"(?:Z| ?[+-][\d:]{2,5}| UTC| [A-Z]{2,3}T(?= \[))?\]? +(?:\[\d+\] +)?"
 )
-_TAG: Final = re.compile(r"^(?:\[\w+\] \d+#\d+|LOG): ")
-"""What nginx and PostgreSQL put after the time. A quotation has little room."""
+_TAG: Final = re.compile(r"^(?:(?:\[\w+\] \d+#\d+|LOG): |\d+ \[ERROR\] |\[ALERT\] \(\d+\) : (?:config : )?)")
+"""What nginx, PostgreSQL, MariaDB and HAProxy put after the time. A quotation has little room."""
+_ANNOUNCEMENTS: Final = (":", "during initialization of VM")
+"""The next line says what has gone wrong."""
 
 
 class Step(Enum):
@@ -120,7 +130,14 @@ def sounds_like_error(text: str) -> bool:
 
 
 def _may_be_error(text: str) -> bool:
-    return not (is_access(text) or _FRAME.match(text) or _ASIDE.search(text))
+    return not (is_access(text) or _FRAME.match(text) or _is_aside(text))
+
+
+def _is_aside(text: str) -> bool:
+    """The first level in a line is its own. A later one is quoted, as in ``KeyError: 'DEBUG'``."""
+    aside = _ASIDE.search(text)
+    levels = (_FATAL.search(text), _ERROR_LEVEL.search(text))
+    return aside is not None and not any(level and level.start() < aside.start() for level in levels)
 
 
 def last_error(entries: Sequence[Entry]) -> UnitError | None:
@@ -139,7 +156,8 @@ def last_error(entries: Sequence[Entry]) -> UnitError | None:
     if earlier := {line.pid for line in output if line.at <= failure.at}:
         output = [line for line in output if line.pid in earlier]
     text = _own_error(output, failure) or _reason_of_systemd(entries, run)
-    text = _TAG.sub("", _STAMP.sub("", " ".join(text.split()))).removeprefix(f"{failure.unit}: ")
+    text = _TAG.sub("", _STAMP.sub("", " ".join(text.replace("\a", "").split())))
+    text = text.removeprefix(f"{failure.unit}: ")
     return UnitError(failure.at, failure.unit, plain(text)[:MOST_TEXT])
 
 
@@ -170,23 +188,26 @@ def _failed(run: Sequence[Entry]) -> FailedRun | None:
 def _reason_of_systemd(entries: Iterable[Entry], run: FailedRun) -> str:
     """Return the message about the failure, or the one that explains it, as for a missing EnvironmentFile=."""
     failure = run.failure
-    if not failure.text.endswith(("result 'resources'.", "result 'protocol'.")):
-        return failure.text
-    reasons = [
+    remarks = [
         entry
         for entry in entries
-        if entry.step is Step.OTHER and entry.run == failure.run and run.since <= entry.at <= failure.at
-        if _ERROR.search(entry.text) and "ignoring" not in entry.text.lower()
+        if entry.step is Step.OTHER and entry.run == failure.run and run.since <= entry.at <= run.until
     ]
+    reasons = []
+    if _KILLED in failure.text:
+        reasons = [entry for entry in remarks if "OOM killer" in entry.text]
+    elif failure.text.endswith(("result 'resources'.", "result 'protocol'.")):
+        errors = (entry for entry in remarks if entry.at <= failure.at and _ERROR.search(entry.text))
+        reasons = [entry for entry in errors if "ignoring" not in entry.text.lower()]
     return min(reasons, key=lambda entry: entry.priority, default=failure).text
 
 
 def _own_error(output: Sequence[Entry], failure: Entry) -> str:
-    if "status=9/KILL" in failure.text or "OOM killer" in failure.text:
+    if _KILLED in failure.text:
         return ""  # It had no chance to say anything.
-    lines = [line for line in output if _may_be_error(line.text)]
-    specific = [line for line in lines if not _SUMMARY.search(line.text)]
     exceptions = [*_exceptions(output)]
+    lines = [line for line in _without_listings(output) if line in exceptions or _may_be_error(line.text)]
+    specific = [line for line in lines if not _SUMMARY.search(line.text)]
     # An error just before the end outranks a graver one that the service has outlived by seconds.
     for since in (failure.at - LAG_S, 0.0):
         recent = [line for line in specific if line.at >= since]
@@ -197,7 +218,17 @@ def _own_error(output: Sequence[Entry], failure: Entry) -> str:
     if "code=exited" not in failure.text:
         return ""
     last_words = [line for line in lines if line.at >= failure.at - LAG_S and not _PROGRESS.search(line.text)]
-    return last_words[-1].text if last_words else ""
+    telling = [line for line in last_words if line in specific] or last_words
+    return telling[-1].text if telling else ""
+
+
+def _without_listings(output: Iterable[Entry]) -> Iterable[Entry]:
+    """Yield the lines other than a traceback's source code and a program's usage text."""
+    in_listing = False
+    for line in output:
+        in_listing = bool(_INTRODUCTION.match(line.text)) or (in_listing and not line.text[:1].strip())
+        if not in_listing:
+            yield line
 
 
 def _exceptions(output: Iterable[Entry]) -> Iterable[Entry]:
@@ -212,8 +243,12 @@ def _exceptions(output: Iterable[Entry]) -> Iterable[Entry]:
 
 
 def _completed(line: Entry, output: Sequence[Entry]) -> str:
-    """Return the text, with the next line if it only announces that, as in ``Syntax error on line 3 of FILE:``."""
-    following = output[output.index(line) + 1 :]
-    if line.text.endswith(":") and following and not is_access(following[0].text):
-        return f"{line.text} {following[0].text}"
+    """Return the text, with its other half if it has two lines, as in ``Syntax error on line 3 of FILE:``."""
+    place = output.index(line)
+    following = output[place + 1].text if place + 1 < len(output) else ""
+    if line.text.endswith(_ANNOUNCEMENTS) and following and not is_access(following):
+        return f"{line.text.removesuffix(':')}: {following}"
+    preceding = output[place - 1].text if place else ""
+    if preceding.endswith(":") and sounds_like_error(preceding) and not _SUMMARY.search(preceding):
+        return f"{preceding} {line.text}"
     return line.text

@@ -74,6 +74,11 @@ def run(*output, start=100.0, seconds=0.5, unit=APP):
         ["Error: Cannot find module 'pg'", "    at load (node:1)", "  code: 'MODULE_NOT_FOUND',", "}", "Node.js v20.1"],
         ["PANIC: could not write to file", "FATAL:  the database system is in recovery mode"],
         ["[ERROR] unknown variable 'pool_sise=1'", "[Warning] failed to clean up", "[ERROR] Aborting"],
+        ["(98)Address already in use: AH00072: make_sock: could not bind", "AH00015: Unable to open logs"],
+        ["[ERROR] InnoDB: Invalid log header checksum", "[ERROR] Unknown/unsupported storage engine: InnoDB"],
+        ["Unrecognized VM option 'X'", "Error: Could not create the Java Virtual Machine."],
+        ["flag provided but not defined: -pool_sise", "Usage of app:", "  -port int", "    \tfailed logins to allow"],
+        ["port must be a number", "uvicorn.error - INFO - failed requests are logged"],
     ],
 )
 def test_what_follows_the_error_is_not_quoted(output):
@@ -86,6 +91,45 @@ def test_what_follows_the_error_is_not_quoted(output):
 )
 def test_without_an_error_of_its_own_systemd_is_quoted(entries):
     assert last_error(entries).text == EXITED
+
+
+TRACEBACK = ("could not find .env", "Traceback (most recent call last):", '  File "a.py", line 1', "    raise error")
+
+
+@pytest.mark.parametrize(
+    ("output", "expected"),
+    [
+        ([*TRACEBACK, "KeyError: 'DEBUG'"], "KeyError: 'DEBUG'"),
+        ([*TRACEBACK, "app.Misconfigured: DEBUG must be set"], "app.Misconfigured: DEBUG must be set"),
+        (["usage: app [-h]", "app: error: choose from DEBUG, INFO"], "app: error: choose from DEBUG, INFO"),
+        (
+            ["Error: pg_ctl start -D /d exited with status 1: No such file or directory", "LOG:  could not bind"],
+            "could not bind",
+        ),
+        (
+            ["[ALERT]    (7) : cannot bind socket for [:80]", "[ALERT]    (7) : Some protocols failed to start!"],
+            "cannot bind socket for [:80]",
+        ),
+        (["\a2027-01-03  9:27:04 0 [ERROR] unknown variable 'x'"], "unknown variable 'x'"),
+        (["Syntax error on line 6 of a.conf:", "Invalid command"], "Syntax error on line 6 of a.conf: Invalid command"),
+        (
+            ["Error occurred during initialization of VM", "Too small maximum heap"],
+            "Error occurred during initialization of VM: Too small maximum heap",
+        ),
+    ],
+)
+def test_the_cause_is_quoted_whole_and_without_its_prefix(output, expected):
+    assert last_error(run(*output)).text == expected
+
+
+def test_the_oom_killer_is_named():
+    out_of_memory = "A process of this unit has been killed by the OOM killer."
+    entries = [
+        Entry(100, APP, "Started", "a", Step.START),
+        Entry(200, APP, f"{APP}: {out_of_memory}", "a", Step.OTHER),
+        Entry(200.1, APP, f"{APP}: Main process exited, code=killed, status=9/KILL", "a", Step.FAILURE),
+    ]
+    assert last_error(entries).text == out_of_memory
 
 
 def test_late_output_counts_unless_it_is_that_of_a_clean_up():
