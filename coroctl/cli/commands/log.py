@@ -76,6 +76,8 @@ def run(args: argparse.Namespace) -> int:
     if args.node or args.all_nodes:
         return _print_through_daemon(args, last)
     path = args.file if cluster.hosts else _own_path(args.file)
+    if path == JOURNAL and not cluster.hosts and service_units():
+        _warn_of_limits(args)
     brief = _own_sentences() if sys.stdout.isatty() and args.file in (None, *NAMES) else None
     try:
         with _opened(path, cluster, MOST_LINES if chosen or last is None else last) as file:
@@ -151,6 +153,8 @@ def _print_nodes(
 ) -> int:
     names = {node.nodeid: plain(node.name or f"node {node.nodeid}") for node in _nodes(args, snapshot)}
     _complain_of_skews(snapshot, names)
+    if wanted["name"] == f"{JOURNAL}.log" and has_service(snapshot):
+        _warn_of_limits(args)
     with MergedLog(source, names, wanted, _complain) as log:
         for node in sorted(log.cut) if last is None or last > MOST else ():
             _complain(f"{names[node]} sent only the newest {MOST} lines")
@@ -171,6 +175,12 @@ def _print(excerpt: Excerpt, follow: bool, brief: Brief | None) -> None:
                 text = plain(brief(text))  # A sentence has its fields unescaped.
             print(f"{colour}{text}\x1b[0m" if colour else text)
         sys.stdout.flush()
+
+
+def _warn_of_limits(args: argparse.Namespace) -> None:
+    """The pattern also removes the line that marks an omission, and no match would read as "no such error"."""
+    if args.grep is not None:
+        _complain("--grep sees only the service's newest lines; journalctl -u UNIT has all of them")
 
 
 def _complain(text: str) -> None:
