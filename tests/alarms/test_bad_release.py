@@ -62,6 +62,18 @@ def test_the_first_failure_leads_until_a_successor_serves(snapshot):
     assert alarms(snapshot, NOW)[0].headline == "the service has failed on n1"
 
 
+def test_a_failed_holder_does_not_hide_that_another_node_is_eligible():
+    texts = [alarm.text for alarm in alarms(vacant(TWO, (ONE, TWO)), NOW)]
+    assert "no node is eligible" not in str(texts)
+    assert texts[1].endswith("n2 has yet to pass the lease to an eligible node")
+
+
+def test_the_error_of_an_old_failure_is_not_quoted_for_a_new_one():
+    snapshot = changed(ONE, vacant(TWO, (ONE, TWO)), barred="has-failed")
+    errors = (ServiceError(ONE, NOW - 86_400, "app.service", "old"), ServiceError(TWO, NOW, "app.service", "new"))
+    assert headline(view_of(snapshot)._replace(service_errors=errors)).error == "new"
+
+
 def test_an_earlier_failure_is_not_blamed_for_the_loss_of_another_master():
     power_cut = changed(THREE, failed_earlier(TWO), status=NodeStatus.LEFT, role=None)
     assert alarms(power_cut, NOW)[0].code == "manager"

@@ -36,6 +36,23 @@ def test_it_is_not_cut_off_if_it_knows_why_a_needed_vote_is_missing(known):
 
 
 @pytest.mark.parametrize(
+    ("earlier_ms", "who"),
+    [(9000, "n1 is cut off"), (86_400_000, "n1 has no quorum without"), (None, "n1 has no quorum without")],
+)
+def test_the_last_survivor_of_separate_failures_does_not_blame_its_own_network(earlier_ms, who):
+    band = headline(view_of(changed(THREE, changed(TWO, alone(), heard_ms=earlier_ms), heard_ms=8000)))
+    assert band.who.startswith(who)
+    assert "may be serving" in band.service
+
+
+def test_with_wait_for_all_a_partition_needs_every_vote():
+    snapshot = alone(None)
+    snapshot = snapshot._replace(quorum=snapshot.quorum._replace(flags=("WaitForAll",)))
+    assert headline(view_of(snapshot)).votes.quorum == 3
+    assert "1 of 3 votes present, 3 needed" in alarms(snapshot, NOW)[0].text
+
+
+@pytest.mark.parametrize(
     ("flags", "needed", "key", "may_serve"),
     [
         (("AutoTieBreaker",), 2, "quorum/cut-off", True),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.advice import is_proxmox
@@ -16,7 +17,9 @@ from coroctl.model import Availability, Node, NodeStatus, Qdevice, Snapshot, Sou
 from coroctl.words import time_of_day
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from coroctl.model import Quorum
 
 
 HEARD_MS: Final = 3000
@@ -32,6 +35,7 @@ _UNANSWERED: Final = {
     Availability.DENIED: "blind",
     Availability.UNUSABLE: "blind/unusable",
 }
+_TOGETHER_MS: Final = 60_000
 _TAKES_A_VOTE: Final = ("quorum.expected", "node", "quorum.device", "daemon")
 """The codes of alarms that can be why no further node may fail."""
 _IN_MAINTENANCE: Final = {
@@ -68,11 +72,27 @@ def quorum(snapshot: Snapshot) -> Iterator[Finding]:
     elif (here := snapshot.node(snapshot.local)) and here.current is False and any(map(_is_heard, missing(snapshot))):
         key = "quorum/outdated"  # such as a removed node that has returned
     elif gone and snapshot.mastership is not None and not snapshot.has_manager:
-        key = "quorum/cut-off-corolistener" if is_cut_off(snapshot) else "quorum/corolistener"
+        looks_cut_off = is_cut_off(snapshot) and _fell_silent_together(missing(snapshot))
+        key = "quorum/cut-off-corolistener" if looks_cut_off else "quorum/corolistener"
     elif is_cut_off(snapshot):
         key = "quorum/cut-off"
-    numbers = vote._asdict() if vote else {}
+    numbers = vote._replace(needed=votes_needed(vote, is_quorate=False))._asdict() if vote else {}
     yield found(key, here=snapshot.local, nodes=gone, problem=conf and conf.problem, **numbers)
+
+
+def votes_needed(vote: Quorum, *, is_quorate: bool | None) -> int:
+    """Return the votes with which this partition has quorum, or would have it."""
+    if is_quorate:
+        return min(vote.needed, vote.present)  # With auto_tie_breaker, half of the votes are enough for one half.
+    if is_quorate is False and "WaitForAll" in vote.flags:
+        return vote.expected  # corosync waits for all nodes again after each loss of quorum.
+    return vote.needed
+
+
+def _fell_silent_together(nodes: Iterable[Node]) -> bool:
+    """Nodes that were lost one after the other have more likely failed than this node's network."""
+    silences_ms = [inf if node.heard_ms is None else node.heard_ms for node in nodes]
+    return max(silences_ms) <= min(silences_ms) + _TOGETHER_MS
 
 
 def is_cut_off(snapshot: Snapshot) -> bool:

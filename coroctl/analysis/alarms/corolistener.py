@@ -186,6 +186,8 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
         return found("manager", holder.nodeid, reason=holder.reason, service=mastership.service)
     online = [node for node in snapshot.nodes if node.status is NodeStatus.JOINED and not node.witness]
     suspended = [node for node in online if is_suspended(node)]
+    if not suspended and any(node.eligible for node in online):
+        return found("master.none-may/passing", holder.nodeid)
     best = max(suspended, key=lambda node: rank(node.prio, node.nodeid), default=holder)
     case = "/all-suspended" if suspended and suspended == online else "/suspended" if suspended else ""
     return found(f"master.none-may{case}", best.nodeid, reasons=_reasons(snapshot, online))

@@ -35,14 +35,15 @@ def standing_failure(snapshot: Snapshot, findings: Sequence[Finding], now: float
     if not failed:
         return []
     # A failure may be long repaired. Without one of these signs, it would be blamed for the loss of another master.
-    has_just_failed = any(node.barred in _JUST_FAILED for node in failed)
+    just_failed = [node for node in failed if node.barred in _JUST_FAILED]
     is_planned = any(work.kind == "switchover" for work in mastership.work)
     # Without a successor that starts, this node may just have been cut off, and still count the others as available.
     is_only_cause = vacancy.key == "manager" and available == hosts and not is_planned
     keeps_failing = failed == available and not is_early(vacancy, snapshot, now)
-    if not (failed == hosts or has_just_failed or is_only_cause or keeps_failing):
+    if not (failed == hosts or just_failed or is_only_cause or keeps_failing):
         return []
-    first = failed[0].nodeid
+    # Another node's failure may be weeks old. While all nodes take turns, however, the advice must not keep changing.
+    first = (failed if failed == hosts else just_failed or failed)[0].nodeid
     failure = found(
         "manager.fails-everywhere" if failed == hosts else "manager.failed/vacant",
         first,

@@ -92,7 +92,13 @@ def _follows_from_switchover(finding: Finding, snapshot: Snapshot, successor: No
             return True
         case "manager":
             return finding.node == successor.nodeid
-        case "master.none-may" | "master.none-may/suspended" | "manager.unreachable" | "manager.unreachable/some":
+        case (
+            "master.none-may"
+            | "master.none-may/passing"
+            | "master.none-may/suspended"
+            | "manager.unreachable"
+            | "manager.unreachable/some"
+        ):
             lease = snapshot.mastership.lease if snapshot.mastership else None
             return lease is not None and lease.holder != successor.nodeid  # The former master is stopping.
         case "failover.no-successor":

@@ -14,7 +14,7 @@ from coroctl.catalogue.alarms.row import (
 )
 from coroctl.catalogue.alarms.row import AlarmRow as Row
 
-ELECTION_STEPS = ("manager", "master.none", "master.none-may")
+ELECTION_STEPS = ("manager", "master.none", "master.none-may", "master.none-may/passing")
 """These alarms follow one another while the lease moves between nodes that fail as master."""
 
 _FAILURES = "corolistener.promotion corolistener.service failover.has-failed"
@@ -55,6 +55,8 @@ ROWS = (
         explains=f"master.none {_FAILURES}"),
     Row("master.none-may", OUTAGE, f"{_NOBODY}no node is eligible ({{reasons}})",
         "fix one of these causes; coroctl priority changes a priority of 0", command="priority", on=ANY_NODE),
+    Row("master.none-may/passing", OUTAGE, f"{_NOBODY}{{node:node}} has yet to pass the lease to an eligible node",
+        "this ends when it has stopped the service; if it persists, run coroctl status on {node:node}"),
     Row("master.none-may/suspended", OUTAGE, f"{_NOBODY}no node is eligible ({{reasons}})",
         "coroctl resume {node:node word}", action="resume", command="resume", on=ANY_NODE),
     Row("master.none-may/all-suspended", OUTAGE, f"{_NOBODY}all nodes are suspended",

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms import State
 from coroctl.analysis.alarms.advice import is_proxmox
 from coroctl.analysis.alarms.alarm import Finding, nobody_serves, serves
-from coroctl.analysis.alarms.cluster import is_cut_off
+from coroctl.analysis.alarms.cluster import is_cut_off, votes_needed
 from coroctl.analysis.alarms.pairs import lost_peers
 from coroctl.analysis.alarms.verdict import CRITICAL, code_of, spare_nodes
 from coroctl.analysis.margin import some_can_fail
@@ -231,10 +231,7 @@ def votes(snapshot: Snapshot, spare: int | None) -> Votes | None:
     quorum = snapshot.quorum
     if quorum is None:
         return None
-    # With auto_tie_breaker, one half of the votes is enough for one of the halves.
-    needed = min(quorum.needed, quorum.present) if snapshot.quorate else quorum.needed
-    if snapshot.quorate is False and quorum.present >= needed and "WaitForAll" in quorum.flags:
-        needed = quorum.expected  # Otherwise the gauge would show a quorum that is not there.
+    needed = votes_needed(quorum, is_quorate=snapshot.quorate)
     some = some_can_fail(snapshot) if spare == 0 else None
     device = snapshot.qdevice.casts_vote if snapshot.qdevice else None
     return Votes(quorum.present, needed, quorum.expected, spare, some, device)

@@ -23,6 +23,7 @@ SHORT = {
         "read the service's log; it returns once any node is repaired"),
     "manager.failed/vacant": ("{unit} has failed on {who}", "read the service's log on {node:node}"),
     "master.none-may": ("no node is eligible to be master", "fix what keeps one of the nodes from being master"),
+    "master.none-may/passing": ("{node:node} has yet to pass the lease on", "if it persists, run coroctl status there"),
     "master.none-may/suspended": ("no node is eligible, and {node:node} is suspended", ""),
     "master.none": ("no node holds the lease", "if this persists, fix what keeps the nodes from being master"),
     "master.none/new": (
