@@ -158,8 +158,3 @@ def _local(form: str, at: float) -> str:
 def reason_on(reason: str, viewer: str) -> str:
     """Return the reason of a snapshot or a gap, as seen from `viewer`. Only a known one changes, and as a whole."""
     return NAMES_VIEWER[reason].format(viewer=viewer) if reason in NAMES_VIEWER else reason
-
-
-def role_name(role: str) -> str:
-    """Return a role as it is shown to people. JSON and the sockets call a standby ``slave``."""
-    return "standby" if role == "slave" else role

@@ -22,7 +22,7 @@ from coroctl.control.operations import OperationRequest, command_line, to_type, 
 from coroctl.sources.corolistener.client import CONTROL, GROUPS, Client, Denied, Json, Rejected
 from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.terminal import folded
-from coroctl.words import plain, plural, role_name
+from coroctl.words import plain, plural
 
 if TYPE_CHECKING:
     from coroctl.control.access.interface import Changes
@@ -220,7 +220,7 @@ def report_lines(report: Report) -> list[str]:
             plain(node.name),
             node.loaded or "unreachable",
             "" if node.current or not node.loaded else "old",
-            role_name(node.role),
+            node.role,
         )
         for node in report.nodes
         if report.verdict != "refused"

@@ -152,7 +152,7 @@ def test_roles(console: OperatorConsole) -> None:
     console.see("priority-preflight", "Priority node2 50", "What will happen", "priority of node2: 40 -> 50")
     assert priority(lab, "node2") == 40
     console.press(*"node2", "Enter")
-    console.see("priority-done", "is loaded by node1, node2, node3", "done after", "standby, configuration")
+    console.see("priority-done", "is loaded by node1, node2, node3", "done after", "slave, configuration")
     assert priority(lab, "node2") == 50
     console.close()
 

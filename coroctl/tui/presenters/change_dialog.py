@@ -13,7 +13,6 @@ from coroctl.control.operations import command_line, to_type, topic
 from coroctl.control.pause import DEFAULT_DURATION
 from coroctl.control.preflight import NO_VMS
 from coroctl.model import NodeId
-from coroctl.words import role_name
 from coroctl_widgets import ConfirmContent, Entry, Note, Remark, Tone
 
 if TYPE_CHECKING:
@@ -217,7 +216,7 @@ def report_dialog(
     for node in report.nodes:
         old = " (outdated)" if not node.current else ""
         file = f"configuration {node.loaded.partition(':')[0]}{old}"
-        rows.append(Remark(f"{role_name(node.role)}, {file}" if node.loaded else "unreachable", node.name))
+        rows.append(Remark(f"{node.role}, {file}" if node.loaded else "unreachable", node.name))
     # An action on a VM changes no configuration file, so it has no such list.
     heading = [Remark("Nodes", title=True)] if report.nodes else []
     word, _, text = report.parts
