@@ -6,12 +6,14 @@ Over ssh it lists the links of all nodes.
 from __future__ import annotations
 
 import argparse
+import json
 from collections.abc import Iterator
 
 from coroctl.analysis.alarms.link_states import addresses, counted, link_states
-from coroctl.cli import snapshot_output
+from coroctl.cli import snapshot_output, target
+from coroctl.cli.node_list import exit_code, print_reasons
 from coroctl.cli.text import latency, optional, table
-from coroctl.model import Availability, Link, Node, Snapshot, label, named
+from coroctl.model import Availability, Link, Node, Snapshot, Source, label, named
 from coroctl.sources.snapshot_json import to_json
 from coroctl.words import plain
 
@@ -28,7 +30,13 @@ configure = snapshot_output.configure
 
 def run(args: argparse.Namespace) -> int:
     """Print the links; with ``--json``, print the parts of ``status --json`` that describe them."""
-    return snapshot_output.answer(args, lines, _as_json, examines=False)
+    snapshot = target.of(args).snapshot(examines=False)
+    if args.json:
+        print(json.dumps(_as_json(snapshot), indent=2))
+    elif snapshot.source is not Source.SSH:  # Otherwise nothing is known but the reasons.
+        print("\n".join(lines(snapshot)))
+    print_reasons(snapshot)
+    return exit_code(snapshot)
 
 
 def _as_json(snapshot: Snapshot) -> dict[str, object]:

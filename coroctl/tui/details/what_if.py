@@ -96,9 +96,11 @@ class WhatIfPage(PanePage):
         self._view = view
         snapshot = view.snapshot
         online = {node.nodeid for node in what_if.online(snapshot)}
-        question = self._question = self._question._replace(lost=tuple(sorted(online & {*self._question.lost})))
+        question = self._question._replace(lost=tuple(sorted(online & {*self._question.lost})))
+        self._question = question
         listed = self._listed(snapshot)
-        wanted = [question] * (question != Question()) + [ok_to_stop.question((one.nodeid,)) for one in listed]
+        wanted = [] if question == Question() else [question]
+        wanted += [ok_to_stop.question((node.nodeid,)) for node in listed]
         self._answers = self._forecaster.ask(self._owner, snapshot, wanted, self._show_again)
         self._show_failures(view, self._answers.get(question))
         self._failures.styles.height = min(self._failures.needed, max(size.height * 2 // 5, 5))
@@ -106,7 +108,8 @@ class WhatIfPage(PanePage):
         self._show_switch_off(snapshot, listed, len(online))
 
     def _show_failures(self, view: View, answer: what_if.Answer) -> None:
-        snapshot, table = view.snapshot, self._failures
+        snapshot = view.snapshot
+        table = self._failures
         table.set_empty(overview.nothing(snapshot))
         table.set_table(what_if.columns(snapshot), what_if.rows(snapshot, self._question, answer))
         self._totals.set_table(what_if.columns(snapshot, labels=False), what_if.totals(view, answer))
@@ -117,7 +120,8 @@ class WhatIfPage(PanePage):
         noticed, assumed = what_if.sentences(snapshot, answer)
         if self._question == Question():
             noticed = (Note(what_if.nothing_ticked(snapshot), Tone.DIM),)
-        word, age = what_if.outcome(answer), self._forecaster.age([self._question])
+        word = what_if.outcome(answer)
+        age = self._forecaster.age([self._question])
         outcome = (Note(age and f"{age}   ", Tone.DIM), Note(word.text, word.tone))
         room = width - len(self._noticed_title.title) - sum(len(note.text) for note in outcome) - len("   ")
         to_scroll = () if self._owner.focused is self._page else hints(self._owner, {"next-part": "More"}, room)

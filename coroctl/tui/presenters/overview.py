@@ -394,7 +394,8 @@ def count(snapshot: Snapshot, width: int = 200) -> tuple[Note, ...]:
         manager = manager._replace(facts=manager.facts[:-1])
     before = (Note(f"{manager.summary}   ", Tone.DIM),) if manager and manager.facts else ()
     if set(counts) == {Standing.ONLINE}:
-        return (*before, Note(f"{'all ' * (len(snapshot.nodes) > 1)}{len(snapshot.nodes)} online", Tone.DIM))
+        online = len(snapshot.nodes)
+        return (*before, Note(f"all {online} online" if online > 1 else "1 online", Tone.DIM))
     parts = [Note(f"{counts[one]} {_COUNTED.get(one, one.value)}", _SIGNS[one][1]) for one in Standing if counts[one]]
     return (*before, *tuple(one for part in parts for one in (Note(", ", Tone.DIM), part))[1:])
 
@@ -415,7 +416,11 @@ def _sign(snapshot: Snapshot, node: Node) -> tuple[str, Tone]:
 
 def answer_lines(snapshot: Snapshot) -> int:
     """Return the height that the answers want, with their title: the same for every row."""
-    return bool(snapshot.nodes) * (7 if snapshot.manager else 6 if snapshot.is_for_corolistener else 5)
+    if not snapshot.nodes:
+        return 0
+    if snapshot.manager:
+        return 7
+    return 6 if snapshot.is_for_corolistener else 5
 
 
 def nothing(snapshot: Snapshot) -> str:
