@@ -1,4 +1,4 @@
-"""One outage is one incident, and a takeover needs an answer. The journals are those of four labs with three nodes."""
+"""One outage is one incident, and a takeover needs an answer. The journals are those of five labs with three nodes."""
 
 from __future__ import annotations
 
@@ -35,6 +35,10 @@ LABS = {
         "a release that opens no port": "critical: the service does not start on node1 and node2",
     },
     "check": {"service_check fails everywhere": "critical: the service failed on node1; node2 took over in 3 min"},
+    "drill": {
+        "a drill of node3": "info: drill by root on node1; 2 switchovers, 0.67 s of downtime",
+        "a broken service, 8 s after its end": "warning: the service failed on node1; node2 took over in 1.6 s",
+    },
 }
 
 
@@ -85,7 +89,7 @@ def test_nobody_takes_over_while_an_outage_lasts(lab, place, title):
 
 
 @pytest.mark.parametrize("missing", NAMES.values())
-@pytest.mark.parametrize("lab", ["release", "check"])
+@pytest.mark.parametrize("lab", ["release", "check", "drill"])
 def test_a_missing_log_changes_neither_the_outages_nor_who_took_over(lab, missing):
     successors = [incident.successor for incident in story(lab).incidents]
     assert [incident.successor for incident in story(lab, missing=missing).incidents] == successors
@@ -97,6 +101,12 @@ def test_a_vote_for_a_node_without_a_log_does_not_end_a_bad_release(missing):
     for seconds in (30, 34, 38):
         [outage] = story("release", begin + seconds, missing).incidents[2:]
         assert (outage.cause.code, outage.successor, outage.is_still_down) == ("service/no-start", "", True)
+
+
+def test_a_failover_after_a_drill_is_no_part_of_it_although_the_masters_log_is_missing():
+    drill, failover = story("drill", missing="node1").incidents[1:]
+    assert text.summary(drill).startswith("drill by root on node1; 2 switchovers")
+    assert text.summary(failover) == "node1 gave up or lost the master role; node2 took over in 1.6 s"
 
 
 def test_history_opens_on_the_gravest_incident_although_another_has_followed():

@@ -1,6 +1,7 @@
 """Give each effect to the case that caused it: a change of master, lost quorum, and VMs or resources that moved.
 
-An effect goes only to an event that suffices to explain it, and so never to a fault that redundancy has hidden.
+An effect goes only to an event that suffices to explain it, and so never to a fault that redundancy has hidden. A
+planned change explains only the handover that it has asked for.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from coroctl.analysis.history.incidents.causes.diagnoses import diagnosis
 from coroctl.analysis.history.incidents.causes.scene import DETECTION_S, SLACK_S, TOGETHER_S, asked_to_leave, links_left
 from coroctl.analysis.history.incidents.causes.troubles import Episode
 from coroctl.analysis.history.incidents.episodes import BEGIN, is_planned
+from coroctl.analysis.history.incidents.masters import elected_by
 from coroctl.analysis.history.incidents.reading.facts import Fact
 from coroctl.analysis.history.incidents.values import KNOWN, LIKELY, UNKNOWN
 
@@ -33,6 +35,8 @@ FOLLOWS_S: Final = 120.0
 """An effect follows its cause within this time."""
 RECENT_S: Final = 30.0
 """What happened this shortly before a gap may have caused it."""
+OBEYS_S: Final = 10.0
+"""A master that a priority has outranked stops its service within this time, unless it waits for a replica."""
 _SERVES_NOBODY: Final = ("node-check", "service", "gate-closed", "service-network", "master-unreachable")
 """With these troubles, a master is of no use to its clients although it still has the virtual IP."""
 _INTERRUPTS: Final = (*_SERVES_NOBODY, "service/in-pause", "uplink", "ping", "alarm")
@@ -123,6 +127,7 @@ class Effects:
         successor, over = (gap.successor.node, gap.successor.at) if gap.successor else ("", inf)
         earliest, until = max(gap.since, at - RECENT_S), gap.begin + DETECTION_S
         asked = [one for one in self._begun(earliest, at + SLACK_S) if one.cause.code in ("promoted", "priority")]
+        asked = [change for change in asked if self._has_asked_for(change, gap)]
         since = at - (SLACK_S if gap.measured else TOGETHER_S)
         lasting = [one for one in self._begun(at - FOLLOWS_S, until) if one.end >= since]
         gone = [one for one in lasting if self._silences(one, gap.former)]
@@ -143,6 +148,41 @@ class Effects:
         if found := next(filter(None, ranked), None):
             return self._case[min(found, key=lambda one: (one.begin > at + 1, abs(one.begin - at)))]
         return next((case for lost, case in self._quorum_losses if earliest <= lost <= until), None)
+
+    def _has_asked_for(self, change: Episode, gap: Gap) -> bool:
+        """Whether a promotion or a new priority can have moved the role as it moved in a gap."""
+        changed_at = change.facts[-1].at
+        if self._facts.first("promoted", gap.former, changed_at, self._left_at(gap) - SLACK_S):
+            return False  # The master was told to keep its role.
+        candidates = self._candidates(gap)
+        is_favoured = change.node != gap.former and (change.node in candidates or not candidates)
+        if change.cause.code == "promoted":
+            return is_favoured
+        if change.cause.fields.get("drill"):
+            return False  # A drill restores the priorities in an order in which the master keeps its lead.
+        if not is_favoured and change.node != gap.former:
+            return False
+        # Most priorities move nothing, and the logs do not tell the other nodes' values.
+        stopped_at = gap.answer.at - gap.answer.number("seconds") if gap.answer else gap.begin
+        return bool(self._hand_over(gap)) or (stopped_at - changed_at <= OBEYS_S and not self._was_outranked(gap))
+
+    def _candidates(self, gap: Gap) -> set[str]:
+        """Return the nodes that were offered the role in a gap or elected in it, whether or not they came to serve."""
+        until = gap.successor.at if gap.successor else inf
+        nodes = {gap.successor.node} if gap.successor else set()
+        for offer in self._hand_over(gap):
+            nodes.update(self._facts.named(offer.fields.get("to"), offer.clues[0]))
+        for vote in self._facts.find("voted leased", None, gap.begin - SLACK_S, until):
+            nodes.update(elected_by(self._facts, vote))
+        return nodes
+
+    def _was_outranked(self, gap: Gap) -> bool:
+        """Whether the successor had to raise its own priority, as after a failover."""
+        if gap.successor is None:
+            return False
+        until = (gap.answer or gap.successor).at + TOGETHER_S
+        changes = self._facts.find("priority", gap.successor.node, gap.successor.at, until)
+        return any(change.fields.get("by") == "corolistener" for change in changes)
 
     def _returns(self, node: str, at: float) -> list[Episode]:
         """Return what kept a node from being master until just before a failback."""

@@ -61,6 +61,12 @@ def last_answer(measurement: Fact) -> float:
     return measurement.at - measurement.number("downtime_ms") / 1000
 
 
+def elected_by(facts: Facts, vote: Fact) -> list[str]:
+    """Return the node that a vote or a lease is for, if it names one. A lease is written as TERM/NODE."""
+    elected = str(vote.fields.get("tenure")).partition("/")[2]
+    return list(facts.named(elected, vote.clues[0]))
+
+
 def _still_awaited(facts: Facts, node: str, until: float) -> Fact | None:
     said = facts.last("master answer-awaited service-answers check-unusable", node, until)
     return said if said is not None and said.kind == "answer-awaited" else None
@@ -138,9 +144,8 @@ class Masters:
             self._answers(fact)
         elif fact.kind == "sample":
             self._sampled(fact)
-        elif fact.kind == "voted":  # a lease is written as TERM/NODE
-            elected = str(fact.fields.get("tenure")).partition("/")[2]
-            for node in self._facts.named(elected, fact.clues[0]):
+        elif fact.kind == "voted":
+            for node in elected_by(self._facts, fact):
                 if fact.at < self._records_from.get(node, inf) - TOGETHER_S:
                     self._serves(fact._replace(node=node))
         elif fact.kind == "leased":  # nobody gets a lease while another node serves
