@@ -25,8 +25,9 @@ APPROVE_S = 5.0
 RELOAD_S = 5.0
 _RETRY_S = 0.05
 _VERSION = "totem.config_version"
-_NO_BLACKBOX = b"\nlogging {\nblackbox: off\n}\n"
-"""The blackbox is a file in /dev/shm whose name any user can foresee and take. Then `corosync -t` aborts."""
+_WITHOUT_TRACES = b"\nlogging {\nblackbox: off\nto_syslog: no\nto_logfile: no\n}\n"
+"""The blackbox is a file in /dev/shm whose name any user can foresee and take. Then `corosync -t` aborts.
+In the logs, its "exiting normally" would read as a stop of corosync. Lint checks the values that this overrides."""
 
 
 class NotApproved(CoroctlError):
@@ -40,7 +41,7 @@ class NotReloaded(CoroctlError):
 def approve(data: bytes, folder: Path) -> None:
     """Raise NotApproved if `corosync -t` rejects a copy of the file in `folder`. It accepts more than a start does."""
     with NamedTemporaryFile(dir=folder, prefix="candidate-", suffix=".conf") as copy:
-        copy.write(data + _NO_BLACKBOX)
+        copy.write(data + _WITHOUT_TRACES)
         copy.flush()
         _test(copy.name)
 

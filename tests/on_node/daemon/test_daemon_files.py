@@ -111,6 +111,16 @@ class Node:
         await self.event(FileStaged)
 
 
+def test_the_test_of_an_edit_does_not_log_that_corosync_exits(tmp_path: Path) -> None:
+    log = tmp_path / "corosync.log"
+    candidate = tmp_path / "candidate.conf"
+    candidate.write_bytes(CONF.read_bytes() + f"logging {{\nto_logfile: yes\nlogfile: {log}\n}}\n".encode())
+    corosync_reload.approve(candidate.read_bytes(), tmp_path)
+    assert "exiting" not in log.read_text()
+    subprocess.run(["corosync", "-t", "-c", candidate], capture_output=True, check=True)
+    assert "exiting" in log.read_text()
+
+
 async def test_an_edit_is_approved_though_a_user_has_taken_the_names_of_corosyncs_blackbox(tmp_path: Path) -> None:
     last_pid = int(Path("/proc/loadavg").read_text().split()[-1])
     taken = [Path(f"/dev/shm/qb-corosync-{last_pid + ahead}-blackbox-header") for ahead in range(1, 500)]
