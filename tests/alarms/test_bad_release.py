@@ -2,7 +2,7 @@
 
 import pytest
 
-from coroctl.analysis.alarms import alarms, all_alarms, judge
+from coroctl.analysis.alarms import alarms, all_alarms, judge, next_step
 from coroctl.analysis.service_errors import ServiceError
 from coroctl.model import Lease, NodeStatus, Role, Trouble
 from coroctl.tui.presenters.band import headline
@@ -72,6 +72,15 @@ def test_the_error_of_an_old_failure_is_not_quoted_for_a_new_one():
     snapshot = changed(ONE, vacant(TWO, (ONE, TWO)), barred="has-failed")
     errors = (ServiceError(ONE, NOW - 86_400, "app.service", "old"), ServiceError(TWO, NOW, "app.service", "new"))
     assert headline(view_of(snapshot)._replace(service_errors=errors)).error == "new"
+
+
+def test_after_a_partial_repair_each_failed_node_is_named_once_and_leads_to_its_drill():
+    snapshot = WELL
+    for node in (TWO, THREE):
+        crash = FAILURE[0]._replace(code="SERVICE")
+        snapshot = changed(node, snapshot, alarms=(crash, *FAILURE), eligible=False, barred="has-failed")
+    steps = [next_step(alarm) for alarm in alarms(snapshot, NOW)]
+    assert [(step.opens, step.node) for step in steps] == [("drill", TWO), ("drill", THREE)]
 
 
 def test_an_earlier_failure_is_not_blamed_for_the_loss_of_another_master():

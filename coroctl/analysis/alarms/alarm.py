@@ -127,10 +127,12 @@ def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
     row = ROWS[finding.key]
     fields = dict(finding.fields)
     short_cause = {}
+    cause_action = ""
     if (because := fields.get("because")) is not None:
         cause = worded(because, snapshot, names)
         fields |= {"cause": cause.text, "advice": cause.todo}
         short_cause = {"cause": cause.headline, "advice": cause.step}
+        cause_action = cause.action
     prefix = place = ""
     if fields.get("reported") and finding.node is not None:
         prefix, fields["viewer"] = fill("{node:node}: ", fields, names), None
@@ -154,7 +156,7 @@ def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
         place + advice.text,
         finding.node,
         fields.get("which", which),
-        advice.action,
+        advice.action or cause_action,
         row.impact,
         finding,
         brief,

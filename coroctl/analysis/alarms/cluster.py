@@ -166,9 +166,9 @@ def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
 
 
 def _past_failure(findings: Sequence[Finding]) -> Finding | None:
-    """Return an alarm of a node that has failed as master, if possible one that says how."""
+    """Return an alarm of a node that has failed as master, if possible one that says how and explains the others."""
     failures = (finding for finding in findings if ROWS[finding.key].takeover is Takeover.HAS_FAILED)
-    return max(failures, key=lambda finding: bool(ROWS[finding.key].explains), default=None)
+    return max(failures, key=lambda finding: len(ROWS[finding.key].explains.split()), default=None)
 
 
 def _not_recovered(snapshot: Snapshot, left: Margin, others: Sequence[Finding]) -> Iterator[Finding]:

@@ -198,6 +198,8 @@ def code_of(alarms: Sequence[Alarm]) -> int:
 
 
 def next_step(alarm: Alarm) -> NextStep:
+    if alarm.action and (cause := alarm.finding.fields.get("because")) is not None:  # It has its cause's advice.
+        return NextStep(alarm.todo, alarm.action, cause.node)
     opens = alarm.action or _SCREENS.get(alarm.kind) or ("node" if alarm.node is not None else "")
     if alarm.kind is Kind.MARGIN and (alarm.which or alarm.node):  # The links have nothing to do with it.
         opens = "node" if alarm.node is not None else ""

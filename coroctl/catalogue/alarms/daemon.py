@@ -177,7 +177,7 @@ ROWS = (
         "give it a systemd unit, and list that in service or use systemctl start;"
         " the alarm ends when you edit or touch the named program", takeover=UNAFFECTED),
     row("corolistener.promotion/standby", DEGRADED, "its last promotion failed[: {detail}]",
-        _CLEAR, explains="failover.has-failed", command="drill", takeover=HAS_FAILED),
+        _CLEAR, explains="failover.has-failed corolistener.service/standby", command="drill", takeover=HAS_FAILED),
     row("corolistener.service/standby", DEGRADED, "the service failed when it last ran there[: {detail}]",
         _CLEAR, explains="failover.has-failed", command="drill", takeover=HAS_FAILED),
     row("failover.node-check", DEGRADED, "node_check fails[: {detail}]",
