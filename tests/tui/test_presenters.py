@@ -23,6 +23,7 @@ from coroctl.model import (
     Trouble,
 )
 from coroctl.tui.presenters import alarms, problems
+from coroctl.tui.presenters.answers import of_node
 from coroctl.tui.presenters.answers import role as role_of
 from coroctl.tui.presenters.band import headline, votes
 from coroctl.tui.presenters.node import facts, unavailable
@@ -209,7 +210,7 @@ def test_the_band_says_who_serves_and_since_when_or_what_to_do() -> None:
 def test_nobody_is_ready_to_take_over_if_the_next_failure_ends_the_majority() -> None:
     two = WELL._replace(nodes=WELL.nodes[:2], quorum=Quorum(2, 2, 2, 2, ("Quorate",), "1.a"))
     for shown in (two, changed(THREE, status=NodeStatus.LEFT)):
-        assert cell(shown, 1, "why")[0] == "no auto failover"
+        assert cell(shown, 1, "why")[0] == "only if promoted"
         assert "take over" not in role_of(view(shown), shown.nodes[1]).text
     assert (cell(WELL, 1, "service")[0], cell(WELL, 1, "why")[0]) == ("  ready", "")
     assert role_of(view(WELL), WELL.nodes[1]).text == "slave: n1 was elected; ready to take over"
@@ -242,3 +243,13 @@ def test_a_command_in_an_alarm_is_not_cut_at_its_hyphens() -> None:
 
 def test_a_standby_that_differs_is_not_called_ready() -> None:
     assert cell(changed(TWO, alarms=(Trouble("", "MTU", code="DIFFERS"),)), 1, "why")[0] == "differs from master"
+
+
+def test_only_a_dead_node_is_told_how_to_remove_it() -> None:
+    shown = view(changed(THREE, status=NodeStatus.LEFT, role=None))
+    notes = [{note.label: note.text for note in of_node(shown, node, {})} for node in shown.snapshot.nodes]
+    assert [answers.get("Remove") for answers in notes] == [
+        None,
+        None,
+        "if it is gone for good: coroctl node remove n3",
+    ]

@@ -16,7 +16,9 @@ from coroctl.analysis.margin import fails_over
 from coroctl.analysis.service_errors import error_of
 from coroctl.analysis.standing import Standing, known_state, shown_role, standing
 from coroctl.catalogue.reasons import why_not_master, with_reason
+from coroctl.catalogue.row import word_for
 from coroctl.model import NodeStatus, Role, label, rank
+from coroctl.tui.offers import offers_removal
 from coroctl.tui.presenters import band, links, overview, resources, what_if
 from coroctl.tui.presenters.node import failback
 from coroctl.words import date, elapsed, listed, plural
@@ -71,6 +73,8 @@ def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None)
     ]
     if not failure:
         found += [Note(one.todo, label="Next") for one in concerning(view, node)[:1] if not one.is_early]
+    if offers_removal(view, node) and node.maintenance is None:
+        found.append(Note(f"if it is gone for good: coroctl node remove {word_for(label(node))}", label="Remove"))
     found += _headed(resources.last_change(snapshot, view.now))
     if runs := _runs(snapshot, node, vms):
         found.append(Note(runs, label="Runs"))

@@ -113,6 +113,8 @@ def summary(snapshot: Snapshot, reading: Reading | None) -> tuple[Note, ...]:
         found.append(Note(f"NOT LOADED: corosync on {snapshot.viewer} has version {known.loaded_version}", Tone.WARN))
     if not snapshot.views and not any(node.config_sha256 for node in snapshot.nodes):
         found.append(Note("only versions are compared: comparing content needs corolistener", Tone.DIM))
+    elif not snapshot.views and len(snapshot.nodes) > 1:
+        found.append(Note("to compare the other nodes' files on disk as well, run coroctl --ssh", Tone.DIM))
     return tuple(found)
 
 

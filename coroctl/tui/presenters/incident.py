@@ -40,27 +40,33 @@ def _count(number: int, what: str) -> str:
 
 def summary(view: View, story: Story) -> tuple[Note, ...]:
     """Return what the whole period was like and how the cluster is now; then, if there are incidents, their effects."""
-    since, found = f"since {date(earliest(story), view.now)}", story.incidents
-    is_well = view.verdict.state in (State.SERVING, State.QUORATE) and not view.alarms
-    alarms = f", {_count(len(view.alarms), 'alarm')}" * bool(view.alarms)
-    now = "All is well now." if is_well else f"Now: {view.verdict.word}{alarms}."
+    since = f"since {date(earliest(story), view.now)}"
+    found = story.incidents
+    now = _present(view)
     if not found:
         return (Note(f"No incidents {since}. {now}", Tone.STRONG),)
     failures = [one for one in found if not one.is_planned]
     down = text.downtime(*found)
     lacking = "of downtime" if view.snapshot.is_for_corolistener else "without quorum"
-    earlier = " before this outage" * (view.verdict.word in (State.DOWN.value, State.NO_QUORUM.value))
+    # Without quorum, this node cannot tell whether the service is down.
+    earlier = {State.DOWN.value: " before this outage", State.NO_QUORUM.value: " so far"}.get(view.verdict.word, "")
     total = f"; {down} {lacking}{earlier}" if down else ""
+    failovers = _count(sum(bool(failure.successor) for failure in failures), "failover")
     effects = (
         _count(len(failures), "failure"),
         _count(len(found) - len(failures), "planned change"),
-        _count(sum(bool(one.successor) for one in failures), "failover"),
         *(f"{one} fenced" for one in [_count(sum(len(one.fenced) for one in found), "node")] if one),
         *(f"{one} restarted" for one in [_count(sum(len(one.restarted) for one in found), _workload(view))] if one),
         *(f"{count} still open" for count in [sum(one.end is None for one in found)] if count),
     )
-    head = f"{_count(len(found), 'incident')} {since}{total}. {now}"
+    head = f"{_count(len(found), 'incident')}{failovers and f' ({failovers})'} {since}{total}. {now}"
     return Note(head, Tone.STRONG), Note(", ".join(filter(None, effects)), Tone.DIM)
+
+
+def _present(view: View) -> str:
+    if view.verdict.state not in (State.SERVING, State.QUORATE):
+        return f"Now: {view.verdict.word}."
+    return f"Now: {view.verdict.word}, {plural(len(view.alarms), 'alarm')}." if view.alarms else "All is well now."
 
 
 def _workload(view: View) -> str:

@@ -342,7 +342,7 @@ def _of_slave(snapshot: Snapshot, node: Node, service: NodeService, can_fail_ove
     if (obstacle := service.obstacle) is not None:
         return _DETAILS.get(obstacle.code, _DETAILS_BY_KIND.get(obstacle.kind, obstacle.text))
     if service.state is ServiceState.READY and snapshot.master is not None and not can_fail_over:
-        return "no auto failover"
+        return "only if promoted"
     return why_not_master(snapshot, node) if service.state is ServiceState.UNKNOWN else ""
 
 

@@ -388,4 +388,6 @@ def test_a_fault_that_has_healed_without_effects_says_so_and_gives_way():
 def test_the_total_counts_no_moment_twice_and_says_that_it_lacks_a_running_outage():
     found = (shifted(FAILOVER._replace(downtime_s=down_s), by) for by, down_s in ((-500, 5), (0, 44), (-2, 36)))
     story = with_incidents(*found)
-    assert "49 s of downtime before this outage" in incident.summary(view_of(story, VACANT), story)[0].text
+    head = incident.summary(view_of(story, VACANT), story)[0].text
+    assert head.startswith("3 incidents (3 failovers) since")
+    assert "49 s of downtime before this outage" in head
