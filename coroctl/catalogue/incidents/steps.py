@@ -117,6 +117,13 @@ _ROWS: Final = (
     StepRow("master-again", OK, _BY, f"is master again{_DOWNTIME}"),
     StepRow("answers-again", OK, _BY, f"serves again{_DOWNTIME}"),
     StepRow("no-master", CRITICAL, _ALL, "no reachable node is master", "`coroctl status` shows why no node is master"),
+    StepRow(
+        "master-unknown",
+        WARNING,
+        _ALL,
+        "no master is known here, but the other nodes may be serving",
+        "run `coroctl status` on one of the other nodes",
+    ),
     StepRow("no-answer", CRITICAL, _ALL, "the service does not answer on any node"),
     StepRow("start-failed", WARNING, _ON, "the service does not start[: {why}]"),
     StepRow(

@@ -181,7 +181,7 @@ def test_the_part_without_a_majority_does_not_tell_that_the_others_are_lost() ->
     assert told(*START, alone)[1:] == [
         "node1 keeps running, but loses node2 and node3",
         "quorum is lost",
-        "no reachable node is master",
+        "no master is known here, but the other nodes may be serving",
         "node2 and node3 went offline",
     ]
 

@@ -258,9 +258,14 @@ class Effects:
             or [one for one in troubles if not one.absence and one.end >= state.at - 2 * DETECTION_S]
             or [one for one in absent if one.absence and one.absence.noticed_at >= state.at - 2 * DETECTION_S]
         )
-        # With the log of an isolated node alone, nothing is known of the others' quorum.
-        node = causes[-1].node if causes and causes[-1].cause.code in ("network/alone", "paused") else ""
+        # With the logs of an isolated side alone, nothing is known of the others' quorum.
+        is_local = bool(causes) and (
+            causes[-1].cause.code in ("network/alone", "paused") or causes[-1].others_may_serve
+        )
+        node = causes[-1].node if is_local else ""
         effect = Fact(state.at, "no-quorum", node, "", {"online": sorted(state.online)}, clues)
+        if causes and causes[-1].others_may_serve and len(state.online) > 1:
+            effect = effect.with_fields(nodes=sorted(state.online))
         if causes:
             case = self._case[causes[-1]]
         else:

@@ -52,6 +52,7 @@ LONG_DOWNTIME_S: Final = 30.0
 _ROUNDING_S: Final = 0.001
 _RESTARTS: Final = ("vm-restarted", "resource-restarted")
 _NEVER_PLANNED: Final = ("fenced", "fence-failed", "watchdog", "kernel-panic", "resource-failed")
+_UNHEARD: Final = "master-unknown"
 _SUBJECTS: Final = ("machine", "resource", "link", "unit", "message")
 _OWN_SUBJECTS: Final = {"alarm": ("what",), "resource-failed": ("resource", "action")}
 _CHANGES: Final = frozenset({
@@ -87,6 +88,8 @@ def analysed(evidence: Evidence, manager: Manager | None = None) -> Analysis:
     cases = joined(Ledger(facts, with_outages(facts, cases, outages)).settle())
     for case in cases:
         _allow_for_damage(evidence, case)
+    if any(episode.others_may_serve and episode.end == inf for episode in absent):
+        _allow_for_unread_side(cases)
     # The period of log files begins with their first line, which a correction may move.
     since = evidence.since - max([0.0, *offsets.values()])
     others = (*_steps(effects.without_case), *(step for one in absent for step in _steps(_lasting_links(one))))
@@ -117,6 +120,12 @@ def _allow_for_damage(evidence: Evidence, case: Case) -> None:
         case.cause = case.cause._replace(code="down/left", certainty=Certainty.UNKNOWN)
     if evidence.timeless:
         case.effects = [one.with_fields(seconds=None) for one in case.effects]
+
+
+def _allow_for_unread_side(cases: Sequence[Case]) -> None:
+    """Take back that nobody serves. The logs are those of a side without quorum, which would not hear of a master."""
+    for case in cases:
+        case.effects = [fact._replace(kind=_UNHEARD) if fact.kind in STILL_DOWN else fact for fact in case.effects]
 
 
 def _incident(evidence: Evidence, case: Case) -> Incident:
@@ -232,7 +241,7 @@ def _open(case: Case, steps: Sequence[Step]) -> Iterator[Step]:
     lasting = {(one.facts[0].kind, one.node) for one in case.episodes if one.end == inf and one.absence is None}
     if case.cause.code == "service/no-start":  # The title says it for all nodes.
         lasting = {(kind, node) for kind, node in lasting if kind not in ("service-failed", "promotion-failed")}
-    yield from (step for step in steps if (step.code, step.node) in lasting or step.code in STILL_DOWN)
+    yield from (step for step in steps if (step.code, step.node) in lasting or step.code in (*STILL_DOWN, _UNHEARD))
     settled = ("fenced", "confirmed-dead", "back")
     for opens, closes in (("no-quorum", ("quorum-back",)), ("fence-failed", settled), ("stranded", settled)):
         changes = [step for step in steps if step.code in (opens, *closes)]

@@ -293,7 +293,7 @@ def _quorum(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> I
     if step := steps.get("no-quorum"):
         ends = [one for one in incident.steps if one.code == "quorum-back" and one.fields["seconds"] is not None]
         lasted = f" for {_duration(*ends)}" if ends else ""
-        where = plain(f" on {step.node}") if step.node else ""
+        where = plain(f" on {listed(step.fields.get('nodes', [step.node]))}") if step.node else ""
         yield f"no quorum{where}" + ("" if "no-quorum" in still or "times" in step.fields else lasted)
 
 

@@ -1,6 +1,7 @@
 """Find the periods in which a node was not part of the cluster.
 
-Both sides of a network partition report that the other has left. The side without quorum is the absent one.
+Both sides of a network partition report that the other has left. The side without quorum is the absent one, also if
+only its logs could be read.
 """
 
 from __future__ import annotations
@@ -47,6 +48,8 @@ class Absence:
     """The parts into which the cluster fell, as far as their logs are known."""
     undecided: bool = False
     """Whether no side is known to have gone on as the cluster. Then the node's own view is as good as any."""
+    others_may_serve: bool = False
+    """Whether its side has lost quorum, and the nodes that it has lost are unread and may have a quorum."""
     end: float = inf
     """When it was back. If the logs lack that, but show that it was, the last that is known of this absence."""
 
@@ -163,17 +166,30 @@ class Absences:
             if all(_side(other).isdisjoint(side) for side in sides):
                 sides[_side(other)] = other
         absent, undecided = self._absent(view, sides)
+        others_may_serve = len(sides) == 1 and self._may_be_outvoted(view)
         for node in sorted(absent - self._away.keys()):
             absence = self._open(node, view.at)
-            absence.sides, absence.undecided = tuple(sorted(sides, key=sorted)), undecided
+            absence.sides = tuple(sorted(sides, key=sorted))
+            absence.undecided = undecided
+            absence.others_may_serve = others_may_serve
+
+    def _may_be_outvoted(self, view: View) -> bool:
+        """Whether a view without quorum has lost, all at once, several unread nodes that may have a quorum."""
+        unread = {node for node in view.left - self._away.keys() if self._facts.is_unread(node, view.at)}
+        everyone = {*self._facts.names.values(), *view.members, *view.left}
+        # Half of the nodes are enough with a tie-breaker or a quorum device.
+        return not view.quorate and len(unread) > 1 and 2 * len(unread) >= len(everyone)
 
     def _absent(self, view: View, sides: dict[frozenset[str], View]) -> tuple[frozenset[str], bool]:
         if len(sides) == 1:
             [side] = sides
+            if self._may_be_outvoted(view):
+                return frozenset(node for node in side if not self._facts.is_unread(node, view.at)), True
             paused = self._facts.first("paused", view.observer, view.at - SPLIT_S, view.at + 1)
             near = (view.at - DETECTION_S, view.at + SPLIT_S)
             signs = [*self._facts.find("token-lost", None, *near), *self._facts.find("link-down", view.observer, *near)]
-            outvoted = len(view.left) > 1 and view.left & self._facts.readable <= {one.observer for one in signs}
+            read = {node for node in view.left if not self._facts.is_unread(node, view.at)}
+            outvoted = len(view.left) > 1 and read <= {sign.observer for sign in signs}
             return (side, True) if len(side) == 1 and (paused or outvoted) else (view.left, False)
 
         def strength(side: frozenset[str]) -> tuple[bool, bool, int]:

@@ -70,6 +70,8 @@ def _of_absences(absent: Sequence[Episode]) -> Blame:
         return first.cause, tuple(sorted({one.node for one in absent} | {clue.node for clue in first.cause.evidence}))
     if first.cause.code == "network/interface":
         return first.cause, (first.cause.evidence[0].node,)
+    if first.cause.code == "network/alone" and first.absence and first.absence.others_may_serve:
+        return first.cause, tuple(sorted(first.absence.sides[0]))  # also its members whose logs are missing
     counts = Counter(one.node for one in absent if one.cause.code == first.cause.code)
     most = max(counts.values())
     return first.cause, tuple(sorted(node for node, count in counts.items() if count * 2 > most))

@@ -44,6 +44,11 @@ class Episode:
     """The failures of links that are part of this absence."""
 
     @property
+    def others_may_serve(self) -> bool:
+        """Whether the node is cut off from unread nodes that may have a quorum."""
+        return self.absence is not None and self.absence.others_may_serve
+
+    @property
     def unnoticed(self) -> Absence | None:
         """Its absence, if no other node has logged that."""
         return self.absence if self.absence and not self.absence.noticed else None

@@ -136,6 +136,12 @@ class Facts:
             signs.append(min(boots[place - 1].last, before))
         return max(signs, default=None)
 
+    def is_unread(self, node: str, at: float) -> bool:
+        """Whether nothing could be read of a node from a time on. A console keeps what it had read before that."""
+        if node not in self.readable:
+            return True
+        return node in self.evidence.missing and (self.last_sign(node, inf) or -inf) < at
+
     def last_ring(self, node: str, before: float) -> Clue | None:
         """Return the last membership that a node logged before a time. Its clock was measured there."""
         clues = self._logged.get(node, [])
