@@ -58,6 +58,7 @@ class Follower:
         self._taken: Update | None = None
         self._period_s = DAY_S
         self._pause_s, self._hurried_at = 0.0, float("-inf")
+        self._returned_at = float("-inf")
         self._show: Callable[[View], None] | None = None
         self._closed, self._changed, self._wanted = threading.Event(), threading.Event(), threading.Event()
         """`_changed`: an event has occurred, so the history is out of date. `_wanted`: the user waits for it."""
@@ -126,6 +127,8 @@ class Follower:
         if view.history is not seen or (before is not None and _downtime(before) != _downtime(view)):
             self._changed.set()
             self._hurry(view)
+        if before is not None and _is_down_in_pause(before) and _downtime(view) is not None:
+            self._hurry_after_return(view)
         if before is not None and is_drilling(before.snapshot) and not is_drilling(view.snapshot):
             self._changed.set()
             self._wanted.set()
@@ -139,6 +142,12 @@ class Follower:
         """Have the cause of a failover read soon, however many changes came before it."""
         if any(one.code == FAILOVER and one.at >= self._hurried_at + HURRY_S for one in view.history.seen[-1:]):
             self._pause_s, self._hurried_at = 0.0, view.now
+            self._app.set_timer(RECORDED_S, self._wanted.set)
+
+    def _hurry_after_return(self, view: View) -> None:
+        """Have the end of an outage read soon. A service that keeps failing gets at most one such reading a minute."""
+        if view.now >= self._returned_at + SLOWEST_S:
+            self._returned_at = view.now
             self._app.set_timer(RECORDED_S, self._wanted.set)
 
     def _recall(self, closed: threading.Event, changed: threading.Event, wanted: threading.Event) -> None:
@@ -161,6 +170,11 @@ class Follower:
         self.current.recall(story, why)
         if self.current.view is not None and self._show is not None:
             self._show(self.current.view)
+
+
+def _is_down_in_pause(view: View) -> bool:
+    mastership = view.snapshot.mastership
+    return mastership is not None and mastership.pause is not None and mastership.downtime is None
 
 
 def _downtime(view: View) -> Downtime | None:

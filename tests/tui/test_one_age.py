@@ -8,9 +8,9 @@ import pytest
 
 from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import History, Period, PeriodState, Record, Story
-from coroctl.model import Configuration, Downtime, Maintenance, NodeStatus, Role, Stage, Work
+from coroctl.model import Configuration, Downtime, Maintenance, NodeStatus, Role, ServicePause, Stage, Work
 from coroctl.sources.feed import Update
-from coroctl.tui.follower import HURRY_S, Follower
+from coroctl.tui.follower import HURRY_S, SLOWEST_S, Follower
 from coroctl.tui.presenters import history, time_lines
 from coroctl.tui.view import Current
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed
@@ -177,6 +177,25 @@ def test_a_drill_is_named_while_it_runs_and_read_when_it_ends():
     assert not watched.follower._wanted.is_set()
     watched.see(after)
     assert watched.follower._wanted.is_set()
+
+
+def test_the_return_of_the_service_in_a_pause_is_read_soon_but_only_once_a_minute():
+    paused = WELL._replace(mastership=WELL.mastership._replace(pause=ServicePause("root", "", int(NOW) + 1800)))
+    down = served_by(ONE, paused)
+    back = served_by(ONE, paused, 12_000)
+    watched = Watched()
+    watched.see(served_by(ONE, paused, 400), down)
+    assert not watched.timers
+    watched.see(back)
+    [(_, read)] = watched.timers
+    read()
+    assert watched.follower._changed.is_set()
+    assert watched.follower._wanted.is_set()
+    watched.see(down, back)
+    assert len(watched.timers) == 1
+    watched.now += SLOWEST_S
+    watched.see(down, back)
+    assert len(watched.timers) == 2
 
 
 def test_a_switchover_names_who_asked_and_where():
