@@ -36,8 +36,11 @@ class ProblemPanel(Panel):
 
     def show(self, view: View) -> None:
         self._alarms = problems.standing(view)
-        if self._shown != (view.history, day_of(view.now)):
-            self._shown = (view.history, day_of(view.now))
+        mastership = view.snapshot.mastership
+        # An answer of the service ends an open incident before the logs are read again.
+        basis = (view.history, day_of(view.now), view.snapshot.master, mastership and mastership.downtime)
+        if self._shown != basis:
+            self._shown = basis
             self._events = problems.recent(view.history, view.now, view.snapshot)
         self._count = (Note(plural(len(self._alarms), "other problem"), Tone.WARN),) if self._alarms else ()
 

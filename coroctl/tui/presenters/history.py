@@ -99,7 +99,7 @@ def _updated(incident: Incident, present: Snapshot | None, short: Shorten) -> In
     if present is None:
         return incident
     over = {("still-offline", node.name) for node in present.nodes if node.status is NodeStatus.JOINED}
-    over |= set() if present.master is None else {("no-master", "")}
+    over |= set() if present.master is None else {("no-master", ""), ("master-unknown", "")}
     if present.mastership is not None and present.mastership.downtime is not None:
         over.add(("no-answer", ""))
     return incident._replace(open=tuple(one for one in incident.open if (one.code, short(one.node)) not in over))
