@@ -6,6 +6,8 @@ import pytest
 
 from coroctl.analysis.history.incidents import text
 from coroctl.analysis.history.incidents.rules import analysed
+from coroctl.analysis.history.periods import address_periods
+from coroctl.analysis.history.values import Past, PeriodState
 from tests.incidents.logs import ZERO, Cluster, told
 from tests.incidents.test_outages import evidence
 
@@ -13,13 +15,17 @@ FRESH_OR_KEPT = pytest.mark.parametrize("is_kept", [False, True], ids=["why", "c
 
 
 def seen_from(logs, side, cut_at, is_kept):
-    """Return the incidents that a side can read. A console has kept the others' logs from before the cut."""
+    return analysed_by(logs, side, cut_at, is_kept).incidents
+
+
+def analysed_by(logs, side, cut_at, is_kept):
+    """Analyse the logs that a side can read. A console has kept the others' logs from before the cut."""
     missing = {node: "it is unreachable" for node in logs.names.values() if node not in side}
     clues = (clue for clue in logs.clues if clue.node in side or (is_kept and clue.at < cut_at))
     boots = [boot for boot in logs.boots if boot.node in side]
     if is_kept:
         boots += [boot._replace(last=min(boot.last, cut_at)) for boot in logs.boots if boot.node in missing]
-    return analysed(logs._replace(clues=tuple(clues), boots=tuple(boots), missing=missing)).incidents
+    return analysed(logs._replace(clues=tuple(clues), boots=tuple(boots), missing=missing))
 
 
 def cut(count, side, master):
@@ -37,6 +43,15 @@ def test_the_master_of_a_lab_that_is_cut_off_silently(is_kept):
     assert text.summary(incident) == "node2 lost contact with all other nodes; no quorum on node2"
     assert "no master is known here, but the other nodes may be serving" in text.still_open(incident)
     assert not incident.is_still_down
+
+
+@FRESH_OR_KEPT
+@pytest.mark.parametrize("master", [1, 2])
+def test_the_time_line_of_the_virtual_ip_ends_at_the_cut(master, is_kept):
+    analysis = analysed_by(cut(3, [2], master).evidence(), ["node2"], ZERO + 99, is_kept)
+    periods = list(address_periods(Past((), analysis.names, ZERO, ZERO + 500), analysis))
+    assert [period for period in periods if period.state is PeriodState.SILENT or period.end > ZERO + 110] == []
+    assert periods or (master == 1 and not is_kept)
 
 
 def test_all_logs_of_that_lab_show_the_failover():

@@ -28,9 +28,10 @@ _Value = TypeVar("_Value")
 
 
 def address_periods(past: Past, analysis: Analysis) -> Iterator[Period]:
-    """Yield which node served when, and when none did."""
+    """Yield which node served when, and when none did. A side that is cut off knows neither."""
     ids = {name: node for node, name in past.names.items()}
-    for begin, end, master in _runs(_serving(analysis), past.until):
+    known = ((at, master) for at, master in _serving(analysis) if at < analysis.cut_off_since)
+    for begin, end, master in _runs(known, min(past.until, analysis.cut_off_since)):
         if master:
             yield Period(begin, end, PeriodState.SERVES, ids.get(master))
         elif end - begin >= NOTICED_S or end == past.until:

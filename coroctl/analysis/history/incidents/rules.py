@@ -88,7 +88,8 @@ def analysed(evidence: Evidence, manager: Manager | None = None) -> Analysis:
     cases = joined(Ledger(facts, with_outages(facts, cases, outages)).settle())
     for case in cases:
         _allow_for_damage(evidence, case)
-    if any(episode.others_may_serve and episode.end == inf for episode in absent):
+    cut_off = [episode.begin for episode in absent if episode.others_may_serve and episode.end == inf]
+    if cut_off:
         _allow_for_unread_side(cases)
     # The period of log files begins with their first line, which a correction may move.
     since = evidence.since - max([0.0, *offsets.values()])
@@ -103,6 +104,7 @@ def analysed(evidence: Evidence, manager: Manager | None = None) -> Analysis:
         (*masters.downtimes, *((outage.begin, inf) for outage in outages if outage.end == inf)),
         moves,
         set_back(evidence),
+        min(cut_off, default=inf),
     )
 
 

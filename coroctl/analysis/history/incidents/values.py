@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from enum import Enum
-from math import isfinite
+from math import inf, isfinite
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from coroctl.catalogue.incidents.causes import CAUSES, Symptom
@@ -274,3 +274,5 @@ class Analysis(NamedTuple):
     """Those of Pacemaker and Proxmox VE, whether planned or part of an incident."""
     set_back: frozenset[str] = frozenset()
     """The nodes in whose logs the time goes back."""
+    cut_off_since: float = inf
+    """From then on, the logs are only those of a side without quorum, and do not show who serves."""
