@@ -10,6 +10,7 @@ from coroctl.daemon.pause.rules import RESTARTING
 from coroctl.daemon.preflight import checks
 from coroctl.daemon.preflight.observed import surveyed_holder
 from coroctl.decision.actions import Alarm
+from coroctl.decision.settings import SECOND
 from coroctl.words import lasting, listed, time_of_day
 
 if TYPE_CHECKING:
@@ -77,7 +78,12 @@ def _effects(subject: Subject) -> Iterator[Effect]:
     duration = lasting(subject.plan.edit.value)
     yield Effect("manager", f"for {duration}, you may stop and start {service}; corolistener does not restart it")
     yield Effect("address", f"stays on {name}, even if the service, node_check or the probes fail")
-    yield Effect("role", f"if {name} is lost, the pause ends: any eligible node takes over and starts the service")
+    lease = lasting(subject.ctx.files.settings.lease_us / SECOND)
+    yield Effect(
+        "role",
+        f"if {name} is lost, the pause ends: any eligible node takes over and starts the service."
+        f" That includes a restart of its corolistener that outlasts the lease of {lease}",
+    )
 
 
 def _end_effects(subject: Subject) -> Iterator[Effect]:
