@@ -158,11 +158,11 @@ def test_usable_over_a_slow_line(line: Line, size: tuple[int, int]) -> None:
     idle = {}
     costs = {FIRST: terminal.cost(lambda: terminal.press(line.command, "Enter"), "service on node1", "Help")}
     terminal.until(OVERVIEW)
-    idle["the overview"] = idle_minute(terminal)
     go(terminal, *OPENED["node"])
     idle["a node's details"] = idle_minute(terminal)
     go(terminal, OVERVIEW, "Escape")
     costs |= visit(terminal, OPENED)
+    idle["the Cluster tab"] = idle_minute(terminal)  # Right after the login, logs and forecasts still arrive.
     tell(costs, idle)
     if "PICTURES" in os.environ:
         pictures(terminal, size)

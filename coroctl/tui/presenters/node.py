@@ -198,8 +198,13 @@ def _daemon(snapshot: Snapshot, node: Node) -> Note:
         return line("daemon", f"running; {_hears(snapshot, node)}")
     if node.heard_ms is None:
         return line("daemon", "no heartbeat from its corolistener yet", Tone.WARN)
-    clock = "" if node.skew_ms is None else f"; clock {node.skew_ms:+} ms"
+    clock = "" if node.skew_ms is None else f"; clock {_skew(node.skew_ms)}"
     return line("daemon", f"last heartbeat {_ago(node.heard_ms)}; {_hears(snapshot, node)}{clock}")
+
+
+def _skew(skew_ms: int) -> str:
+    """Milliseconds would change with every heartbeat, and the pane would be sent to the terminal again."""
+    return "within 0.1 s" if abs(skew_ms) < 100 else f"{skew_ms / 1000:+.1f} s"
 
 
 def _hears(snapshot: Snapshot, node: Node) -> str:
