@@ -44,15 +44,18 @@ _ASIDE: Final = re.compile(
 """Lines that call themselves less than an error, and PostgreSQL's errors that end only one session."""
 _ERROR_LEVEL: Final = re.compile(r"(?<![.\w])(?:ERROR\b|error[:\]])")
 """A line's level, as opposed to a logger's name such as uvicorn.error."""
-_INTRODUCTION: Final = re.compile(r"Traceback \(most recent|[Uu]sage\b")
+_LISTING_HEAD: Final = re.compile(r"Traceback \(most recent|[Uu]sage\b")
 """The indented lines after such a line are source code or options."""
 _SUMMARY: Final = re.compile(
     r"test failed|still could not bind|contains errors|could not start server|could not create any|examine the log"
     r"|fatal errors found|errors?(?:\(s\))? found in|action '\w+' failed|may have more information|failed to boot"
-    r"|pg_ctl start .* exited with status|AH0001[45]:|some protocols failed"
+    r"|pg_ctl start .* exited with status"  # Debian's pg_ctlcluster, which adds an unrelated errno
+    r"|AH0001[45]:"  # Apache
+    r"|some protocols failed"  # HAProxy
     r"|could not create the java|a fatal exception has"
-    r"|unsupported storage engine|as a storage engine failed|mysql\.plugin table|plugin initialization aborted"
-    r"|another server running|\] aborting$|^(?:exiting|aborting|exit status \d+)\W*$",
+    r"|unsupported storage engine|as a storage engine failed|mysql\.plugin table"  # MariaDB, like the next line
+    r"|plugin initialization aborted|another server running|\] aborting$"
+    r"|^(?:exiting|aborting|exit status \d+)\W*$",
     re.IGNORECASE,
 )
 """Lines that accompany the real error, and say less."""
@@ -156,9 +159,14 @@ def last_error(entries: Sequence[Entry]) -> UnitError | None:
     if earlier := {line.pid for line in output if line.at <= failure.at}:
         output = [line for line in output if line.pid in earlier]
     text = _own_error(output, failure) or _reason_of_systemd(entries, run)
-    text = _TAG.sub("", _STAMP.sub("", " ".join(text.replace("\a", "").split())))
-    text = text.removeprefix(f"{failure.unit}: ")
-    return UnitError(failure.at, failure.unit, plain(text)[:MOST_TEXT])
+    return UnitError(failure.at, failure.unit, _quotation(text, failure.unit))
+
+
+def _quotation(text: str, unit: str) -> str:
+    """Return the text as one short line, without its time, its prefixes and MariaDB's bell."""
+    line = " ".join(text.replace("\a", "").split())
+    line = _TAG.sub("", _STAMP.sub("", line)).removeprefix(f"{unit}: ")
+    return plain(line)[:MOST_TEXT]
 
 
 def failed_run(entries: Iterable[Entry]) -> FailedRun | None:
@@ -226,7 +234,7 @@ def _without_listings(output: Iterable[Entry]) -> Iterable[Entry]:
     """Yield the lines other than a traceback's source code and a program's usage text."""
     in_listing = False
     for line in output:
-        in_listing = bool(_INTRODUCTION.match(line.text)) or (in_listing and not line.text[:1].strip())
+        in_listing = bool(_LISTING_HEAD.match(line.text)) or (in_listing and not line.text[:1].strip())
         if not in_listing:
             yield line
 

@@ -36,6 +36,7 @@ _UNANSWERED: Final = {
     Availability.UNUSABLE: "blind/unusable",
 }
 _TOGETHER_MS: Final = 60_000
+"""Nodes that fall silent within this time may have been lost to one fault of the network."""
 _TAKES_A_VOTE: Final = ("quorum.expected", "node", "quorum.device", "daemon")
 """The codes of alarms that can be why no further node may fail."""
 _IN_MAINTENANCE: Final = {
@@ -166,7 +167,7 @@ def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
 
 
 def _past_failure(findings: Sequence[Finding]) -> Finding | None:
-    """Return an alarm of a node that has failed as master, if possible one that says how and explains the others."""
+    """Return an alarm of a node that has failed as master: the one that explains most of its other alarms."""
     failures = (finding for finding in findings if ROWS[finding.key].takeover is Takeover.HAS_FAILED)
     return max(failures, key=lambda finding: len(ROWS[finding.key].explains.split()), default=None)
 

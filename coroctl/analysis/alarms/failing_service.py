@@ -42,8 +42,10 @@ def standing_failure(snapshot: Snapshot, findings: Sequence[Finding], now: float
     keeps_failing = failed == available and not is_early(vacancy, snapshot, now)
     if not (failed == hosts or just_failed or is_only_cause or keeps_failing):
         return []
-    # Another node's failure may be weeks old. While all nodes take turns, however, the advice must not keep changing.
-    first = (failed if failed == hosts else just_failed or failed)[0].nodeid
+    first = failed[0].nodeid
+    # That node's failure may be weeks old. While all nodes take turns, however, the advice must not keep changing.
+    if just_failed and failed != hosts:
+        first = just_failed[0].nodeid
     failure = found(
         "manager.fails-everywhere" if failed == hosts else "manager.failed/vacant",
         first,

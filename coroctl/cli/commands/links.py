@@ -10,7 +10,7 @@ import json
 from collections.abc import Iterator
 
 from coroctl.analysis.alarms.link_states import addresses, counted, link_states
-from coroctl.cli import snapshot_output, target
+from coroctl.cli import snapshot_options, target
 from coroctl.cli.node_list import exit_code, print_reasons
 from coroctl.cli.text import latency, optional, table
 from coroctl.model import Availability, Link, Node, Snapshot, Source, label, named
@@ -25,7 +25,7 @@ _NAMED_COLUMNS = 8
 """With more nodes, the columns of a matrix are headed by node IDs."""
 
 OVER_SSH = True
-configure = snapshot_output.configure
+configure = snapshot_options.configure
 
 
 def run(args: argparse.Namespace) -> int:

@@ -77,7 +77,7 @@ def run(args: argparse.Namespace) -> int:
         return _print_through_daemon(args, last)
     path = args.file if cluster.hosts else _own_path(args.file)
     if path == JOURNAL and not cluster.hosts and service_units():
-        _warn_of_limits(args)
+        _warn_of_partial_search(args)
     brief = _own_sentences() if sys.stdout.isatty() and args.file in (None, *NAMES) else None
     try:
         with _opened(path, cluster, MOST_LINES if chosen or last is None else last) as file:
@@ -154,7 +154,7 @@ def _print_nodes(
     names = {node.nodeid: plain(node.name or f"node {node.nodeid}") for node in _nodes(args, snapshot)}
     _complain_of_skews(snapshot, names)
     if wanted["name"] == f"{JOURNAL}.log" and has_service(snapshot):
-        _warn_of_limits(args)
+        _warn_of_partial_search(args)
     with MergedLog(source, names, wanted, _complain) as log:
         for node in sorted(log.cut) if last is None or last > MOST else ():
             _complain(f"{names[node]} sent only the newest {MOST} lines")
@@ -177,7 +177,7 @@ def _print(excerpt: Excerpt, follow: bool, brief: Brief | None) -> None:
         sys.stdout.flush()
 
 
-def _warn_of_limits(args: argparse.Namespace) -> None:
+def _warn_of_partial_search(args: argparse.Namespace) -> None:
     """The pattern also removes the line that marks an omission, and no match would read as "no such error"."""
     if args.grep is not None:
         _complain("--grep sees only the service's newest lines; journalctl -u UNIT has all of them")

@@ -21,7 +21,7 @@ from coroctl.analysis.standing import last_served, release_of, shown_role, shown
 from coroctl.analysis.workloads import Workload, last_change, node_facts, state_of, tally, workloads
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
-from coroctl.cli import snapshot_output, target
+from coroctl.cli import snapshot_options, target
 from coroctl.cli.node_list import exit_code, print_reasons
 from coroctl.cli.service_errors import errors_for
 from coroctl.cli.text import optional, table
@@ -56,7 +56,7 @@ OVER_SSH = True
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    snapshot_output.configure(parser)
+    snapshot_options.configure(parser)
     parser.add_argument("--all", action="store_true", help="show a line for each cluster of config.toml")
     parser.add_argument(
         "-v", "--verbose", action="store_true", help="add releases, configuration, token, ring, key and lease"
@@ -342,7 +342,7 @@ def _service(snapshot: Snapshot, error: ServiceError | None) -> list[tuple[str, 
 
 
 def _quoted(snapshot: Snapshot, error: ServiceError) -> str:
-    """The time shows whether the error is older than a repair."""
+    """Return the error with its node and time. The time shows whether the error is older than a repair."""
     return f'on {named(snapshot, error.node)} at {to_the_second(error.at, time.time())}: "{error.text}"'
 
 

@@ -19,9 +19,9 @@ from coroctl.analysis.forecast.values import Outcome
 from coroctl.analysis.vms import VmList
 from coroctl.changes import ChangeKind
 from coroctl.control.change import Report, Step
-from coroctl.control.maintenance import plan, readiness, steps, succession
+from coroctl.control.maintenance import plan, readiness, steps
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
-from coroctl.control.maintenance.succession import Succession
+from coroctl.control.maintenance.succession import Succession, describe_master
 from coroctl.control.operations import OperationRequest, check_force, command_line
 from coroctl.control.preflight import FORECAST, PORT
 from coroctl.control.reason import NOT_RECORDED
@@ -100,7 +100,7 @@ class Procedure:
             resumption = self.changes.preflight(OperationRequest(ChangeKind.RESUME, node))
             return plan.to_return(situation, node, resumption, with_vms=self._with_vms)
         suspension = self.changes.preflight(OperationRequest(ChangeKind.SUSPEND, node, reason=operation.reason))
-        self._host = suspension.host
+        self._host = suspension.host  # A refusal may name a command, too.
         found = plan.to_leave(situation, node, suspension, self.objection(situation, node))
         if isinstance(first := steps.begin(situation, node, situation.closed()), Do):
             known = {one.name for one in found.checks}
@@ -121,8 +121,8 @@ class Procedure:
         if found.verdict is ok_to_stop.Verdict.YES:
             return ""
         why = ok_to_stop.summary(found, snapshot)
-        if snapshot.master is None and _is_unused(situation.node(node)):  # as after an interrupted handover
-            return f"{why}; to let {situation.name(node)} serve again, run {self._resumption(situation, node)}"
+        if snapshot.master is None and _is_out_and_idle(situation.node(node)):  # as after an interrupted handover
+            return f"{why}; to let {situation.name(node)} serve again, run {self._resume_command(situation, node)}"
         if others := [situation.name(one) for one in situation.closed() if one != node]:
             off = listed([*others, situation.name(node)])
             return f"{listed(others)} {agreeing(len(others), 'is', 'are')} in maintenance; with {off} off, {why}"
@@ -328,19 +328,19 @@ class Procedure:
         begun = [node for node, record in marked if record.stage is not Stage.QUEUED]
         states = "".join(f". {label(node)}: {steps.standing_of(situation, node)}" for node in begun)
         states += f". Not started: {listed(queued)}" if queued else ""
-        states = f". Now {succession.standing(situation.snapshot)}{states}"
+        states = f". Now {describe_master(situation.snapshot)}{states}"
         if self._leaving and situation.snapshot.master in (None, self._leaving):
-            states += f". If no other node takes over, first run {self._resumption(situation, self._leaving)}"
+            states += f". If no other node takes over, first run {self._resume_command(situation, self._leaving)}"
         return f"{states}. {self._advice(situation)}"
 
-    def _resumption(self, situation: Situation, node: NodeId) -> str:
+    def _resume_command(self, situation: Situation, node: NodeId) -> str:
         return command_line(OperationRequest(ChangeKind.RESUME, node), situation.name(node), self._host)
 
     def _advice(self, situation: Situation) -> str:  # noqa: ARG002
         return "Run the same command again to continue"
 
 
-def _is_unused(node: Node) -> bool:
+def _is_out_and_idle(node: Node) -> bool:
     """Whether a maintenance has suspended the node, and no command is known to be running on it."""
     return bool(node.suspended) and node.maintenance is not None and node.maintenance.stage is Stage.OUT
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 STEADY_S: Final = 3.0
 """A server may start, and then fail on its settings or its data."""
 NEW_RELEASE_STEADY_S: Final = 30.0
-"""The same before a rolling run updates the last node with the old release. A Java server may fail much later."""
+"""A rolling run waits longer, since it then overwrites the last old release. A Java server may fail this late."""
 
 
 class Succession:
@@ -56,7 +56,7 @@ class Succession:
         return Wait(f"{who_serves(situation.snapshot)}, and must keep that up for {self._steady_s:g} s")
 
 
-def standing(snapshot: Snapshot) -> str:
+def describe_master(snapshot: Snapshot) -> str:
     """Say who serves. A master whose service is in doubt is only called master."""
     master = snapshot.node(snapshot.master)
     return f"{label(master)} is master" if master and _doubt(snapshot) else who_serves(snapshot)

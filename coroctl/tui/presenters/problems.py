@@ -76,7 +76,10 @@ def _unique(listed: Iterable[Listed]) -> list[Listed]:
 
 
 def ordered(alarms: Sequence[Listed], events: Sequence[Listed], lines: int) -> list[Listed]:
-    """Return the alarms and then the events. The newest failure moves up if a list of so many lines would hide it."""
+    """Return the alarms and then the events that repeat none of them.
+
+    The newest failure moves up if a list of so many lines would hide it.
+    """
     standing_texts = {row.cells[-1].text for row, _ in alarms}
     listed = [*alarms, *(event for event in events if event.row.cells[-1].text not in standing_texts)]
     failures = (place for place, (_, entry) in enumerate(listed) if isinstance(entry, history.Entry) and entry.stays)

@@ -94,7 +94,8 @@ def _move(one: VmView, snapshot: Snapshot) -> Cell:
         return Cell(f"not moved: {one.stayed}", Tone.WARN)
     if (move := one.last_move) is None:
         return Cell("-", Tone.DIM)
-    when = day_and_time(move.at).rpartition(":")[0]  # The seconds would push the target out of a narrow column.
+    # Rows can be sorted by this time. Its seconds would push the target out of a narrow column.
+    when = day_and_time(move.at).rpartition(":")[0]
     return Cell(f"{when} {move.described(partial(named, snapshot))}")
 
 
