@@ -25,6 +25,7 @@ class Risk(Enum):
     MAY_MOVE = "may move the virtual IP and the service"
     MOVES = "moves the virtual IP and the service"
     STOPS_VM = "may stop a VM and start it on another node"
+    SHUTS_DOWN = "shuts VMs down"
     RUNS_TWICE = "can corrupt data if the node is still running"
     LOSES_DATA = "may lose acknowledged commits"
     ONE_COPY = "risks the loss of acknowledged commits if the master's disk fails"
@@ -93,6 +94,10 @@ class ChangeKind(Enum):
              "let the service stop or fail, without a failover")
     PAUSE_END = ("pause end", "pause --end", "pause-end", (), "U", Risk.MAY_MOVE,
                  "end the pause, and monitor the service again")
+    VM_STOP = ("machine stop", "vm stop", "machine-stop", {"machine", "all"}, "", Risk.SHUTS_DOWN,
+               "shut a VM down, and keep it off")
+    VM_START = ("machine start", "vm start", "machine-start", {"machine", "all"}, "", Risk.NONE,
+                "start a VM, and keep it running")
     # fmt: on
 
     def __new__(cls, value: str, *columns: Any) -> Self:

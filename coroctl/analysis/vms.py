@@ -45,6 +45,12 @@ class VmView(NamedTuple):
     """Why the VM's last live migration failed; None if it did not."""
     returns_to: NodeId | None = None
     """The node that the VM has left for a maintenance."""
+    stopping: bool = False
+    """Whether a stop was requested, and its node has not reported the VM as off yet."""
+    stopped_with_all: bool = False
+    """Whether ``vm stop --all`` has stopped the VM, so that ``vm start --all`` starts it."""
+    lacking: tuple[NodeId, ...] = ()
+    """The nodes that could not start the VM."""
 
     @property
     def state(self) -> str:

@@ -12,11 +12,14 @@ if TYPE_CHECKING:
     from coroctl.decision.lease_types import LeaseId
     from coroctl.model import NodeId
 
-__all__ = ["ABOUT_VMS", "COLD", "Answer", "ChangeKind", "Edit", "Request", "Verdict"]
+__all__ = ["ABOUT_VMS", "ALL_VMS", "COLD", "Answer", "ChangeKind", "Edit", "Request", "Verdict"]
 
 
 COLD = 1
 """The value of a VM_MOVE that must stop and start the VM, even if the VM could be migrated live."""
+
+ALL_VMS = 1
+"""The value of a VM_STOP or VM_START that names no VM, and stands for all."""
 
 WITH_PRIORITIES = 1
 """An APPLY has this value if it also sets the priorities."""

@@ -21,7 +21,7 @@ from coroctl.decision.events import (
     Uplink,
 )
 from coroctl.decision.lease_types import Reason
-from coroctl.decision.operator_requests import ABOUT_VMS, COLD, ChangeKind
+from coroctl.decision.operator_requests import ABOUT_VMS, ALL_VMS, COLD, ChangeKind
 from coroctl.decision.settings import Member
 from coroctl.decision.vms.actions import Command, StoreOperations
 from coroctl.model import NodeId, Stale
@@ -515,6 +515,9 @@ def ask(cluster: Cluster, fault: Fault) -> None:
     """Have an operator ask a node: verb, node, value, id. The value of RESTORE is a version."""
     verb, node, *rest = fault.extra
     kind = ChangeKind[str(verb).replace("MACHINE", "VM")]  # scenarios have the former names
+    if kind in ABOUT_VMS and rest == ["--all"]:
+        cluster.ask(NodeId(fault.node), kind, NodeId(int(node)), ALL_VMS)
+        return
     if kind in ABOUT_VMS:
         name, cold = str(rest[0]) if rest else "", COLD if "cold" in rest[1:] else 0
         request = next((str(one) for one in rest[1:] if one != "cold"), "")

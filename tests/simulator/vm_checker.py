@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.decision.operator_requests import Verdict
 from coroctl.decision.vms.events import Input, Tick
 from coroctl.decision.vms.facts import facts_of
-from coroctl.decision.vms.node.local_vms import running
+from coroctl.decision.vms.node.local_vms import to_pause
 from coroctl.decision.vms.state import VmStepContext
 from coroctl.decision.vms.types import NOTHING, NodeFailed, Opened, Operation, Position, Seen, Wanted
 from coroctl.model import Role
@@ -84,7 +84,7 @@ class VmChecker:
         state, lease, now = sim_node.vm_core.state, sim_node.state, self.checker.cluster.timeline.now
         if state is None or lease is None:
             return
-        found = running(VmStepContext(state, Input(now, 0, facts_of(lease, now), Tick())))
+        found = to_pause(VmStepContext(state, Input(now, 0, facts_of(lease, now), Tick())))
         known = self.loose.get(sim_node.place, {})
         loose = self.loose[sim_node.place] = {vm.name: known.get(vm.name, now) for vm in found}
         if now < since + PAUSED_WITHIN_US or sim_node.vm_core.hypervisor.broken:

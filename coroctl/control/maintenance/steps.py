@@ -13,7 +13,7 @@ from coroctl.catalogue.reasons import with_reason
 from coroctl.changes import ChangeKind
 from coroctl.conf.maintenance_record import value_of
 from coroctl.control.operations import OperationRequest
-from coroctl.decision.vms.master.placement import preference
+from coroctl.decision.vms.hosts import Offer, best_host
 from coroctl.errors import CoroctlError
 from coroctl.model import Maintenance, NodeStatus, Role, Stage, label, named
 from coroctl.words import listed, plural
@@ -95,8 +95,8 @@ def departures(situation: Situation, nodeid: NodeId) -> list[Trip]:
     """Return a target for each VM of the node, as the master would choose it. The largest VMs go first."""
     free, trips = room(situation, nodeid), []
     for vm in sorted(situation.active_on(nodeid), key=lambda vm: (-vm.memory_mib, vm.name)):
-        fitting = [node for node in free if free[node] >= vm.memory_mib and node not in vm.failed_on]
-        target = max(fitting, key=lambda node: preference(node, free[node]), default=None)
+        offers = (Offer(node, free[node], node in vm.lacking) for node in free if node not in vm.failed_on)
+        target = best_host(offers, vm.memory_mib)
         if target is not None:
             free[target] -= vm.memory_mib
         trips.append(Trip(vm, target, situation.is_live(vm)))

@@ -214,6 +214,14 @@ class DefinitionStore:
             await self._driver.undefine(vm.name)
             await self._set_pending(vm.name, vm.uuid, ())
 
+    async def archive(self, vm: ManagedVm) -> Path:
+        """Write the definition that the inventory has to an archive, and return its path."""
+        try:
+            definition = from_text(vm.xml)
+        except HypervisorError:
+            definition = Definition(vm.xml)  # A damaged part stays in the XML, as a comment.
+        return await self._on_disk(f"{vm.name}/archive", partial(self._files.keep, vm.name, definition))
+
     async def _metadata(self, name: str) -> Metadata | None:
         return await self._driver.look(f"read {name}", lambda session: libvirt_metadata.read(session, name))
 

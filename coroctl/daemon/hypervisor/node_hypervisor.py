@@ -136,6 +136,10 @@ class NodeHypervisor:
             raise HypervisorError(f"read {name}: it is not defined here, or only since a moment ago")
         return DomainRead(0, domain(found), text, found.memory_mib)
 
+    async def keep(self, vm: ManagedVm) -> Path:
+        """Write the inventory's definition of a VM to an archive. Needs no libvirt. Raises HypervisorError."""
+        return await self._store.archive(vm)
+
     async def own_warnings(self, name: str) -> tuple[str, ...]:
         """Return what of a VM on this node would be lost in a move or a recovery. Raises as `read` does."""
         return await self._store.warnings(name)

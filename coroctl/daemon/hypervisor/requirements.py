@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from xml.etree.ElementTree import Element
 
 SYS = Path("/sys")
-LACKS = "it would not start there, because these are missing: "
 """How the warning begins. Heartbeats carry only its text, by which other nodes recognise it."""
 
 _LDD_ENVIRONMENT = {"PATH": "/usr/bin:/bin"}

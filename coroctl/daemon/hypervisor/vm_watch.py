@@ -16,9 +16,9 @@ from coroctl.daemon.hypervisor import libvirt_metadata, state_files
 from coroctl.daemon.hypervisor.definition import xml_of
 from coroctl.daemon.hypervisor.definition_store import FileCalls
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
-from coroctl.daemon.hypervisor.requirements import IN_LIBVIRT, LACKS, missing_on_host, requirements_of
+from coroctl.daemon.hypervisor.requirements import IN_LIBVIRT, missing_on_host, requirements_of
 from coroctl.daemon.worker_thread import Tasks, WorkerThread
-from coroctl.decision.vms.types import Notice
+from coroctl.decision.vms.types import LACKS, Notice
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

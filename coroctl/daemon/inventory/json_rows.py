@@ -49,6 +49,8 @@ CHANGES: dict[str, type[Change]] = {
     "reported": Reported,
 }
 NAMES = {kind: name for name, kind in CHANGES.items()}
+STORED_KEYS = {"stop": "priority"}
+"""The fields that have another key in a row; `ManagedVm` says why."""
 
 
 class _Head(NamedTuple):
@@ -61,7 +63,7 @@ class _Head(NamedTuple):
 def plain(value: object) -> object:
     """Return what json can write: enums as their values, VMs, moves and the head as objects, other tuples as lists."""
     if isinstance(value, ManagedVm | Move | _Head):
-        return {name: plain(one) for name, one in zip(value._fields, value, strict=True)}
+        return {STORED_KEYS.get(name, name): plain(one) for name, one in zip(value._fields, value, strict=True)}
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, tuple):

@@ -19,7 +19,6 @@ from coroctl.daemon.status.vms import Cache, inventory_json, summary_json
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events as lease
 from coroctl.decision.config import closed_ports
-from coroctl.decision.operator_requests import COLD, ChangeKind, Request
 from coroctl.decision.vms import actions, core, events
 from coroctl.decision.vms.facts import concerned, differs, facts_of
 from coroctl.decision.vms.master.other_copies import nodes_to_ask, state_of
@@ -38,6 +37,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.peers.tcp_protocol import Flow, Question
     from coroctl.daemon.reporter import Reporter
     from coroctl.decision.actions import Step
+    from coroctl.decision.operator_requests import Request
     from coroctl.decision.state import State
     from coroctl.decision.vms.actions import Action
     from coroctl.decision.vms.state import VmState
@@ -207,9 +207,7 @@ class VmCoreLoop:
         return self._lease is not None and closed_ports.may_close(self._lease, now_us(), node, since)
 
     def pass_on(self, request: Request) -> None:
-        edit = request.edit
-        vm_request = events.VmRequest(request.id, edit.verb, edit.text, edit.node, request.origin, edit.actor)
-        self.post_event(vm_request._replace(cold=edit.verb is ChangeKind.VM_MOVE and edit.value == COLD))
+        self.post_event(events.vm_request(request))
 
     async def carry_out(self, step: Step) -> None:
         """Carry out a step about VMs for the lease core, to its end. Raises StepFailed with the reason."""
@@ -254,6 +252,10 @@ class VmCoreLoop:
                 self._tasks.begin(self._pull(action))
             case actions.ReadDomain():
                 self._tasks.begin(self._look_at(action))
+            case actions.FindCopies():
+                self._tasks.begin(self._find_copies(action))
+            case actions.KeepDefinition():
+                self._tasks.begin(self._keep(action))
             case actions.Command():
                 adapters.hypervisor.give(action)
             case actions.Fence():
@@ -306,6 +308,18 @@ class VmCoreLoop:
         else:
             elsewhere = await self._search(action.others, found.domain)
             self.post_event(found._replace(number=action.number, elsewhere=elsewhere))
+
+    async def _find_copies(self, action: actions.FindCopies) -> None:
+        states = await self._search(action.nodes, action.domain)
+        self.post_event(events.CopiesFound(action.number, action.domain.uuid, states))
+
+    async def _keep(self, action: actions.KeepDefinition) -> None:
+        try:
+            path = await self._adapters.hypervisor.keep(action.vm)
+        except CoroctlError as error:
+            self.post_event(events.Failed(action.number, str(error)))
+        else:
+            self.post_event(events.DefinitionKept(action.number, str(path)))
 
     async def _definition(self, node: NodeId, name: str) -> events.DomainRead:
         if node == self._node:

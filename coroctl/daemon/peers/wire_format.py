@@ -58,9 +58,11 @@ from coroctl.decision.lease_types import (
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus, Replication
+from coroctl.decision.vms.hosts import LACKS_MAX
 from coroctl.decision.vms.types import (
     EMPTY,
     REPORTS_MAX,
+    Alias,
     LastHeard,
     Notice,
     Position,
@@ -198,15 +200,18 @@ class MessageIds:
 
 
 POSITION = Numbers(Position, epoch=COUNT, seq=COUNT)
+VM_STATE = Choice(Seen.RUNNING, Seen.PAUSED, Seen.OFF, Seen.FAILED, Seen.UNKNOWN, Seen.LEFT)
 REPORT: dict[str, Codec[Any]] = {
     "name": Text(NAME_MAX),
     "grant": POSITION,
-    "seen": Choice(Seen.RUNNING, Seen.PAUSED, Seen.OFF, Seen.FAILED, Seen.UNKNOWN, Seen.LEFT),
+    "seen": VM_STATE,
     "given_up": FLAG,
     "stayed": POSITION,
     "why": Text(WHY_MAX),
 }
 NOTICE = Record(Notice, name=Text(NAME_MAX), text=Text(WHY_MAX), unplaced=FLAG, retry_s=COUNT)
+LACKS = Several(Number("I", 0, 2**32 - 1), LACKS_MAX)
+ALIASES = Several(Record(Alias, name=Text(NAME_MAX), seen=VM_STATE), REPORTS_MAX)
 LAST_HEARD = Record(LastHeard, node=NODE, incarnation=COUNT, watchdog_us=DURATION, stopping=FLAG)
 AMOUNT = Number("i", -1, 2**31 - 1)
 
@@ -231,7 +236,13 @@ def vm_status_format(version: int) -> Codec[VmStatus]:
     }
     if version < 6:
         return VmStatusFormat(**fields)
-    return Record(VmStatus, **fields, notices=Several(NOTICE, REPORTS_MAX))
+    return Record(
+        VmStatus,
+        **fields,
+        notices=Several(NOTICE, REPORTS_MAX),
+        lacks=LACKS if version >= 7 else Absent(()),
+        aliases=ALIASES if version >= 7 else Absent(()),
+    )
 
 
 DATA_POSITION = optional(Numbers(DataPosition, data_term=COUNT, offset=COUNT))
@@ -287,6 +298,8 @@ def _advertised(version: int) -> Record[AdvertisedState]:
 def _known_to(version: int, value: AdvertisedState) -> AdvertisedState:
     """Return a state without what that protocol version cannot express, so that it has only one encoding there."""
     value = value._replace(reason=reason_for(version, value.reason))
+    if version < 7:
+        value = value._replace(vm_status=value.vm_status._replace(lacks=(), aliases=()))
     if version < 6:
         value = value._replace(replica=value.replica._replace(in_doubt=False), probes=ProbeStatus())
     return value

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import accumulate
 from typing import TYPE_CHECKING
 
-from coroctl.decision.vms.master.placement import preference
+from coroctl.decision.vms.hosts import Offer, best_host
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
@@ -22,8 +22,9 @@ def stranded(
     left = {lost: {node: mib for node, mib in free_mib.items() if node != lost} for lost in {vm.node for vm in vms}}
     for vm in sorted(vms, key=lambda one: one.name):
         free = left[vm.node]
-        if able := [one for one in free.items() if one[1] >= vm.memory_mib and (vm.name, one[0]) not in lacking]:
-            free[max(able, key=lambda one: preference(*one))[0]] -= vm.memory_mib
+        offers = (Offer(node, free_mib, (vm.name, node) in lacking) for node, free_mib in free.items())
+        if (target := best_host(offers, vm.memory_mib)) is not None:
+            free[target] -= vm.memory_mib
         else:
             found.setdefault(vm.node, vm.name)
     return found

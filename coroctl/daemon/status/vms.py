@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from coroctl.catalogue import reasons
 from coroctl.catalogue.alarms import reported
-from coroctl.daemon.hypervisor.requirements import LACKS
 from coroctl.daemon.status import vm_room
 from coroctl.daemon.status.vm_homes import homes
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import Alarm
+from coroctl.decision.vms.hosts import lacks
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
 from coroctl.decision.vms.node import reports
 from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen, Wanted
@@ -51,12 +51,14 @@ def _seen_basis(vm_state: VmState, facts: Facts) -> tuple[object, ...]:
 def inventory_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) -> dict[str, Any]:
     """Return the inventory as this node knows it, and its VMs without their definitions."""
     inventory = vm_state.replica.inventory
+    lacking = lacking_nodes(vm_state, facts, cache)
 
     def machines() -> list[dict[str, Any]]:
         last = {move.name: move for move in inventory.moves}
         returning = homes(inventory, facts.members_in_file)
         return [
-            row(vm, last.get(name), vm_state, facts) | {"returns_to": returning.get(name)}
+            row(vm, last.get(name), vm_state, facts)
+            | {"returns_to": returning.get(name), "lacking": lacking.get(name, [])}
             for name, vm in sorted(inventory.vms.items())
         ]
 
@@ -72,7 +74,7 @@ def inventory_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) 
         },
         "recovery": [wait(one) for one in waits(vm_state, facts)],
         "notices": notices(vm_state, facts, cache),
-        "machines": _kept(cache, "machines", (*_seen_basis(vm_state, facts), facts.members_in_file), machines),
+        "machines": _kept(cache, "machines", (*_seen_basis(vm_state, facts), facts.members_in_file, lacking), machines),
         "live_migration": facts.migrates,
     }
 
@@ -97,12 +99,30 @@ def room(vm_state: VmState, facts: Facts, cache: Cache | None) -> dict[str, Any]
     out |= {vm_state.instance.node} if facts.suspended else set()
     said = {node: _status(vm_state, facts, node) for node in facts.members - out if not facts.is_closed(node)}
     free = {node: one.free_mib for node, one in said.items() if one is not None and one.free_mib >= 0}
-    inventory, told = vm_state.replica.inventory, notices(vm_state, facts, cache)
-    return _kept(cache, "room", (inventory, set(said), free, told), lambda: _room(inventory, set(said), free, told))
+    inventory = vm_state.replica.inventory
+    lacking = lacking_nodes(vm_state, facts, cache)
+    basis = (inventory, set(said), free, lacking)
+    return _kept(cache, "room", basis, lambda: _room(inventory, set(said), free, lacking))
 
 
-def _room(inventory: Inventory, up: set[NodeId], free: dict[NodeId, int], told: list[dict[str, Any]]) -> dict[str, Any]:
-    lacking = {(one["machine"], one["node"]) for one in told if one["text"].startswith(LACKS)}
+def lacking_nodes(vm_state: VmState, facts: Facts, cache: Cache | None) -> dict[str, list[NodeId]]:
+    """Return the reachable nodes that could not start a VM, for each VM that has any."""
+    statuses = {node: _status(vm_state, facts, node) for node in sorted({vm_state.instance.node, *facts.nodes})}
+    heard = {node: status for node, status in statuses.items() if status is not None}
+    vms = vm_state.replica.inventory.vms
+
+    def find() -> dict[str, list[NodeId]]:
+        found = {name: [node for node, status in heard.items() if lacks(status, name)] for name in vms}
+        return {name: nodes for name, nodes in found.items() if nodes}
+
+    said = {node: (status.lacks, status.notices) for node, status in heard.items()}
+    return _kept(cache, "lacking", (vms, said), find)
+
+
+def _room(
+    inventory: Inventory, up: set[NodeId], free: dict[NodeId, int], nodes_by_vm: dict[str, list[NodeId]]
+) -> dict[str, Any]:
+    lacking = {(name, node) for name, nodes in nodes_by_vm.items() for node in nodes}
     vms = [vm for vm in inventory.vms.values() if vm.wanted is Wanted.RUNNING and vm.node in up]
     return {
         "stranded": [{"node": node, "machine": name} for node, name in vm_room.stranded(vms, free, lacking).items()],
@@ -135,7 +155,7 @@ def notices(
             for it in found
         ]
 
-    basis = (others, own, master.unplaced, local.missing, local.spared, local.warnings)
+    basis = (others, own, master.unplaced, local.missing, local.spared, local.renamed, local.undefined, local.warnings)
     return _kept(cache, f"notices {most}", basis, rows)
 
 
@@ -227,11 +247,13 @@ def row(vm: ManagedVm, move: Move | None, vm_state: VmState, facts: Facts) -> di
         "wanted": vm.wanted.value,
         "seen": seen(vm, vm_state, facts).value,
         "seen_on": vm.seen_on or None,
-        "priority": vm.priority,
+        "priority": 0,
         "memory_mib": vm.memory_mib,
         "moving_to": vm.to or None,
         "live": vm.live > NOTHING,
         "stayed": vm.stayed or None,
         "failed_on": sorted(vm.tried),
         "last_move": moved,
+        "stopping": vm.is_stopping,
+        "stopped_with_all": vm.is_stopped_with_all,
     }

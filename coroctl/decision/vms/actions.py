@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from coroctl.decision import operator_requests
     from coroctl.decision.actions import Step
     from coroctl.decision.vms.inventory import Inventory
-    from coroctl.decision.vms.types import ManagedVm, Operation, Position, VmStatus
+    from coroctl.decision.vms.types import Domain, ManagedVm, Operation, Position, VmStatus
     from coroctl.model import NodeId
 
 
@@ -66,13 +66,29 @@ class ReadDomain(NamedTuple):
     """M9 (a): these nodes are then asked for the state of the VM's UUID. The reading succeeds without their answers."""
 
 
+class FindCopies(NamedTuple):
+    """Ask these nodes (maybe this one) for the state of a VM's UUID. Ends in CopiesFound."""
+
+    number: int
+    domain: Domain
+    nodes: tuple[NodeId, ...]
+
+
+class KeepDefinition(NamedTuple):
+    """Write a VM's definition to a file that only an operator removes, and fsync. Ends in DefinitionKept or Failed."""
+
+    number: int
+    vm: ManagedVm
+
+
 class VmCommand(Enum):
-    """What a hypervisor is to do with a VM."""
+    """What a hypervisor is to do with a VM. It finds the VM by its UUID, and never touches a namesake (M12)."""
 
     START = "start"
     """DEFINE the VM, and start it."""
     DEFINE = "define"
-    """Define the VM as the inventory has it, without autostart. A definition that is here already stays (M7)."""
+    """Define the VM as the inventory has it, without autostart. A definition that is here already stays (M7).
+    A transient VM is made persistent."""
     STOP = "stop"
     """Shut the VM down; destroy it if that takes too long. It stays defined. Done: no start is under way either."""
     PAUSE = "pause"
@@ -161,6 +177,8 @@ class LogEvent(Enum):
     SNAPSHOT = "inventory-snapshot"
     ADOPTED = "machine-adopted"
     FORGOTTEN = "machine-forgotten"
+    WANTED_OFF = "machine-wanted-off"
+    WANTED_RUNNING = "machine-wanted-running"
     REDEFINED = "machine-redefined"
     """M7: the inventory has taken over a changed definition."""
     DEFINED = "machine-defined"
@@ -242,6 +260,8 @@ Action = (
     | StoreRememberedVms
     | PullFrom
     | ReadDomain
+    | FindCopies
+    | KeepDefinition
     | Command
     | Fence
     | DisarmWatchdog

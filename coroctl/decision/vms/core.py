@@ -8,9 +8,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, assert_never
 
-from coroctl.decision.vms import replication
+from coroctl.decision.vms import hosts, replication
 from coroctl.decision.vms.actions import Alarm, PublishStatus, RememberedVms, Wake
 from coroctl.decision.vms.events import (
+    CopiesFound,
+    DefinitionKept,
     Disarm,
     DomainRead,
     Done,
@@ -31,7 +33,7 @@ from coroctl.decision.vms.events import (
     Watchdog,
 )
 from coroctl.decision.vms.inventory import EMPTY, Inventory
-from coroctl.decision.vms.master import dead_nodes, owner_reports, placement, requests
+from coroctl.decision.vms.master import dead_nodes, forgetting, owner_reports, placement, requests, wanted_state
 from coroctl.decision.vms.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.vms.node import definitions, local_vms, remembered, watchdog
 from coroctl.decision.vms.state import Instance, LocalVms, Replica, VmState, VmStepContext
@@ -82,6 +84,7 @@ def step(vm_state: VmState, given: Input) -> tuple[VmState, list[Action]]:
     dead_nodes.follow(ctx)
     watchdog.follow(ctx)
     owner_reports.take_reports(ctx)
+    forgetting.follow(ctx)
     placement.follow(ctx)
     local_vms.act(ctx)
     definitions.watch(ctx)
@@ -110,18 +113,23 @@ def absorb(ctx: VmStepContext, event: Event) -> None:  # noqa: C901  (one line a
             local_vms.shown(ctx, domains, free_mib)
         case HypervisorGone():
             local_vms.gone(ctx)
-        case Inspected(warnings):
-            ctx.local = ctx.local._replace(warnings=warnings)
+        case Inspected(warnings, lacking):
+            ctx.local = ctx.local._replace(warnings=warnings, lacks=hosts.digests(lacking))
         case Done(number):
             local_vms.ended(ctx, number, None)
         case Failed(number, why):
             replication.pull_failed(ctx, number)
             requests.read_failed(ctx, number, why)
             owner_reports.read_failed(ctx, number)
+            forgetting.not_kept(ctx, number, why)
             local_vms.ended(ctx, number, why)
         case DomainRead():
             requests.read(ctx, event)
             owner_reports.read(ctx, event)
+        case CopiesFound():
+            wanted_state.copies_found(ctx, event)
+        case DefinitionKept():
+            forgetting.kept(ctx, event)
         case Fenced():
             dead_nodes.fenced(ctx, event)
         case Watchdog(timeout_us):

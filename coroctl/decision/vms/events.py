@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.decision.operator_requests import ALL_VMS, COLD, ChangeKind
+
 if TYPE_CHECKING:
     from coroctl.decision.actions import Step
-    from coroctl.decision.operator_requests import ChangeKind
+    from coroctl.decision.operator_requests import Request
     from coroctl.decision.vms.facts import Facts
     from coroctl.decision.vms.inventory import Inventory
     from coroctl.decision.vms.types import Domain, Notice, Operation, Seen
@@ -60,6 +62,8 @@ class Inspected(NamedTuple):
     """All warnings about managed VMs that this node has; sent again whenever they change."""
 
     warnings: tuple[Notice, ...]
+    lacking: frozenset[str] = frozenset()
+    """The names of the VMs that this node could not start, or of which it could not find that out."""
 
 
 class Done(NamedTuple):
@@ -118,6 +122,21 @@ class DomainRead(NamedTuple):
     """For an adoption: the state of that UUID on each other node that was asked; OFF if it is not defined there."""
 
 
+class CopiesFound(NamedTuple):
+    """The state of a VM's UUID on each node that was asked, as in `DomainRead.elsewhere`."""
+
+    number: int
+    uuid: str
+    states: tuple[tuple[NodeId, Seen], ...]
+
+
+class DefinitionKept(NamedTuple):
+    """A VM's definition is in this file."""
+
+    number: int
+    path: str
+
+
 class StepAsked(NamedTuple):
     """The lease core asks for one of its steps about VMs. Ends in StepDone or StepFailed."""
 
@@ -139,6 +158,16 @@ class VmRequest(NamedTuple):
     actor: str = ""
     cold: bool = False
     """For a move: stop and start the VM, even if it could be moved live."""
+    is_for_all: bool = False
+    """For a stop or a start: `--all`. Then there is no name."""
+
+
+def vm_request(request: Request) -> VmRequest:
+    """Return the event for a request that the lease core has forwarded."""
+    edit = request.edit
+    cold = edit.verb is ChangeKind.VM_MOVE and edit.value == COLD
+    is_for_all = edit.verb in (ChangeKind.VM_STOP, ChangeKind.VM_START) and edit.value == ALL_VMS
+    return VmRequest(request.id, edit.verb, edit.text, edit.node, request.origin, edit.actor, cold, is_for_all)
 
 
 Event = (
@@ -152,6 +181,8 @@ Event = (
     | Done
     | Failed
     | DomainRead
+    | CopiesFound
+    | DefinitionKept
     | Fenced
     | Watchdog
     | Disarm

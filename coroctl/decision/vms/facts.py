@@ -94,6 +94,8 @@ class Facts(NamedTuple):
     """`takeover_waits: fence` is in force, so `unreleased` is not only about a shared disk."""
     strangers: tuple[tuple[NodeId, MessageId], ...] = ()
     """For each node, the newest datagram of an incarnation that is not accepted yet."""
+    out_of_service: bool = False
+    """This node is suspended by an operator, or fenced by storage, whether or not it has quorum."""
 
     def is_closed(self, node: NodeId) -> bool:
         """Return True if the node is in maintenance, and so gets no further VMs."""
@@ -141,7 +143,13 @@ def facts_of(state: State, now: int) -> Facts:
         settings.members,
         state.disk.wanted.decided.takeover_waits,
         strangers=tuple((node, peer.stranger) for node, peer in state.peers.items() if peer.stranger),
+        out_of_service=is_out_of_service(state, state.instance.node),
     )
+
+
+def is_out_of_service(state: State, node: NodeId) -> bool:
+    member = state.files.settings.member(node)
+    return (member is not None and member.suspended) or node in state.disk.wanted.decided.fenced
 
 
 def majority_since(state: State, nodes: dict[NodeId, NodeFact], now: int) -> int:
@@ -159,7 +167,6 @@ def majority_since(state: State, nodes: dict[NodeId, NodeFact], now: int) -> int
 
 
 def node_fact(peer: Peer, advertised: AdvertisedState, floor: int, state: State, node: NodeId) -> NodeFact:
-    member = state.files.settings.member(node)
     return NodeFact(
         advertised.vm_status,
         peer.incarnation,
@@ -168,7 +175,7 @@ def node_fact(peer: Peer, advertised: AdvertisedState, floor: int, state: State,
         peer.heard_at,
         node in state.environment.members,
         advertised.stopping,
-        (member is not None and member.suspended) or node in state.disk.wanted.decided.fenced,
+        is_out_of_service(state, node),
         peer.echoed + state.files.settings.lease_us,
         peer.echoed,
         peer.echo_and_hello,

@@ -41,6 +41,14 @@ class MutationFlags(NamedTuple):
     """M9 (a): a VM is not adopted while another node has a process of it."""
     dormant_copy_is_spared: bool = True
     """M9 (b, c): no process of a VM is destroyed while the inventory knows of no other copy that runs."""
+    start_asks_other_nodes: bool = True
+    """M10 (c): a dormant VM is not started while another node may have a process of it."""
+    kept_before_forgotten: bool = True
+    """M11: a VM is forgotten only when its definition is in a file."""
+    alias_is_not_started: bool = True
+    """M12: a VM is not started while another node runs its UUID under another name."""
+    outage_ends_catching_up: bool = True
+    """M1: a node that has stopped following the inventory, for want of a hypervisor, must catch up again."""
     pause_below_quorum: bool = True
     """M4: below quorum, or suspended, a node pauses its managed VMs."""
     noted_before_paused: bool = True

@@ -163,12 +163,17 @@ def take_whole(ctx: VmStepContext, whole: Inventory, source: NodeId) -> None:
     ctx.log(LogEvent.SNAPSHOT, node=source, detail=str(whole.position))
 
 
+def needs_inventory(ctx: VmStepContext) -> bool:
+    """Return True if this node follows the inventory: it has a replica or a hypervisor, or is master."""
+    return keeps(ctx) or ctx.local.domains is not None or ctx.facts.is_master
+
+
 def wanted(ctx: VmStepContext) -> NodeId:
     """Return the node from which this node would pull now; NOBODY if it need not pull."""
     if ctx.facts.is_master:
         return NOBODY if ctx.master.opened else best(ctx)
     leader = ctx.facts.leader
-    if leader is None or leader.node == ctx.instance.node or not (keeps(ctx) or ctx.local.domains is not None):
+    if leader is None or leader.node == ctx.instance.node or not needs_inventory(ctx):
         return NOBODY
     fact = ctx.facts.nodes.get(leader.node)
     if fact is None or not fact.heard or fact.vm_status.head.epoch != leader.term:
@@ -181,7 +186,9 @@ def follow(ctx: VmStepContext) -> None:
     source = wanted(ctx)
     if source != NOBODY:
         pull(ctx, source)
-    if ctx.facts.suspended:
+    # M1: while it does not follow, a node can miss that its VM was forgotten, and has been started elsewhere.
+    is_left_behind = not needs_inventory(ctx) and ctx.instance.mutation_flags.outage_ends_catching_up
+    if ctx.facts.suspended or is_left_behind:
         ctx.replica = ctx.replica._replace(floor=None)
         return
     leader = leader_status(ctx)

@@ -58,7 +58,7 @@ class Replica(NamedTuple):
     retry_pull_at: int = 0
     floor: Position | None = None
     """M1: the newest operation that the holder had made when this node first heard it mutually since this node started,
-    or was last below quorum or suspended; None: not heard yet."""
+    or was last below quorum, suspended or not following; None: not heard yet."""
     acknowledged: Position = NOTHING
     """Every replica that the holder heard has stored the operations of `inventory` up to this position (I4, I5)."""
 
@@ -69,13 +69,29 @@ class Waiting(NamedTuple):
     request: VmRequest
     position: Position
     since: int
+    remark: str = ""
+    """What the answer tells the operator, whatever its verdict."""
 
 
-class AdoptionRead(NamedTuple):
-    """A request to adopt a VM whose definition is being read."""
+class Inquiry(NamedTuple):
+    """A request that waits for what other nodes say of its VM: an adoption, or the start of a dormant VM."""
 
     number: int
     request: VmRequest
+
+
+class Forgetting(NamedTuple):
+    """A request to forget a VM whose definition is not safe yet (M11)."""
+
+    request: VmRequest
+    since: int
+    writing: int = 0
+    """The number of the KeepDefinition that is under way; 0 if none is."""
+    xml: str | None = None
+    """The definition that is being written, or is in `path`."""
+    path: str = ""
+    has_stopped: bool = False
+    """The request has ended the VM's retries, so it can no longer be answered as refused."""
 
 
 class DefinitionRead(NamedTuple):
@@ -88,7 +104,7 @@ class DefinitionRead(NamedTuple):
 
 
 class Unplaced(NamedTuple):
-    """A VM that should run, and that no node could start so far."""
+    """A VM that no node could start so far; or, if it is to stay off, define."""
 
     why: str = ""
     """What the VM waits for; empty as long as there is a node that has not tried yet."""
@@ -100,6 +116,7 @@ class Unplaced(NamedTuple):
     """When the present pause ends; 0: there is none."""
     retry_s: int = 0
     """The same in seconds since 1970, for people."""
+    should_run: bool = True
 
 
 class MasterState(NamedTuple):
@@ -110,7 +127,8 @@ class MasterState(NamedTuple):
     waiting: tuple[Waiting, ...] = ()
     unopened: tuple[tuple[VmRequest, int], ...] = ()
     """Requests that came before the epoch was opened, each with the time when it came."""
-    reading: tuple[AdoptionRead, ...] = ()
+    reading: tuple[Inquiry, ...] = ()
+    forgetting: tuple[Forgetting, ...] = ()
     answered: tuple[Answer, ...] = ()
     """The newest answers: a request that is repeated before the lease core knows its answer has no second effect."""
     unsettled_since: int = 0
@@ -165,6 +183,16 @@ class LocalVms(NamedTuple):
     again: dict[str, tuple[VmCommand, int]] = {}  # noqa: RUF012
     """The last command for each VM, and when the same command may be given again."""
     given_up: dict[str, Released] = {}  # noqa: RUF012
+    stopped: dict[str, Position] = {}  # noqa: RUF012
+    """Own VMs whose stop request this incarnation has carried out, and the grant that holds the request (M10)."""
+    defined: dict[str, Position] = {}  # noqa: RUF012
+    """Own VMs that this incarnation has defined, and under which grant: these definitions are no leftovers (M7 c)."""
+    undefined: dict[str, Position] = {}  # noqa: RUF012
+    """Own VMs whose definition somebody else has removed, and under which grant (M12)."""
+    renamed: dict[str, Domain] = {}  # noqa: RUF012
+    """Managed VMs that are here under another name, by their name in the inventory (M12)."""
+    lacks: tuple[int, ...] = ()
+    """The value for `VmStatus.lacks`."""
     unstored: dict[tuple[str, Position], int] = {}  # noqa: RUF012
     """Name and grant of own VMs whose definition differs from the inventory's, and since when (M7)."""
     warnings: tuple[Notice, ...] = ()

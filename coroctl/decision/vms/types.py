@@ -6,7 +6,7 @@ All are frozen. This module decides nothing.
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from coroctl.decision.lease_types import NOBODY
 
@@ -46,6 +46,16 @@ class Wanted(Enum):
     OFF = "off"
 
 
+class Stop(Enum):
+    """How far an operator's stop of a VM has come (M10). The values are stored."""
+
+    NONE = 0
+    REQUESTED = 1
+    DONE = 2
+    REQUESTED_WITH_ALL = 3
+    DONE_WITH_ALL = 4
+
+
 class Seen(Enum):
     """The state of a VM as its owner last reported it, or as a hypervisor shows it."""
 
@@ -71,8 +81,9 @@ class ManagedVm(NamedTuple):
     wanted: Wanted = Wanted.RUNNING
     seen: Seen = Seen.UNKNOWN
     seen_on: NodeId = NOBODY
-    priority: int = 0
-    """Unused. Stored rows and JSON have the key, and nodes of earlier releases insist on it."""
+    stop: Annotated[Stop, "priority"] = Stop.NONE
+    """Counts only while the VM is wanted off. Earlier releases reject a row with an unknown key, so this has the key of
+    a number that they store and pass on, but never set."""
     memory_mib: int = 0
     grant: Position = NOTHING
     """The position of the operation that made `node` the owner."""
@@ -85,6 +96,16 @@ class ManagedVm(NamedTuple):
     stayed: str = ""
     """Why the VM's last live migration failed; kept until the next move."""
 
+    @property
+    def is_stopping(self) -> bool:
+        """Whether an operator has asked for a stop, and no owner has reported the VM as off since."""
+        return self.wanted is Wanted.OFF and self.stop in (Stop.REQUESTED, Stop.REQUESTED_WITH_ALL)
+
+    @property
+    def is_stopped_with_all(self) -> bool:
+        """Whether `vm stop --all` has turned the VM off, so that `vm start --all` starts it."""
+        return self.wanted is Wanted.OFF and self.stop in (Stop.REQUESTED_WITH_ALL, Stop.DONE_WITH_ALL)
+
 
 class Opened(NamedTuple):
     """An epoch begins (or goes on in another incarnation of its holder) on the inventory at position `on`."""
@@ -93,7 +114,7 @@ class Opened(NamedTuple):
 
 
 class Adopted(NamedTuple):
-    """A VM is managed from now on, or has a new definition."""
+    """A VM is managed from now on, or has a new definition or wanted state. Its owner gets a new grant."""
 
     vm: ManagedVm
 
@@ -193,6 +214,14 @@ class Notice(NamedTuple):
     """When the next start is tried, in seconds since 1970; 0: as soon as a node can take the VM."""
 
 
+class Alias(NamedTuple):
+    """A node has the UUID of a managed VM under another name (M12)."""
+
+    name: str
+    """The VM's name in the inventory."""
+    seen: Seen
+
+
 class LastHeard(NamedTuple):
     """What this incarnation of a node last heard from another node that it no longer hears, where that matters (D2).
 
@@ -268,6 +297,9 @@ class VmStatus(NamedTuple):
     """From a holder: what the recovery of lost nodes waits for."""
     notices: tuple[Notice, ...] = ()
     """The sender's first notices. They use room that `reports` leave."""
+    lacks: tuple[int, ...] = ()
+    """The VMs that the sender could not start, as `hosts.digests` returns them."""
+    aliases: tuple[Alias, ...] = ()
 
 
 EMPTY = VmStatus()
@@ -278,6 +310,8 @@ REPORTS_MAX = 16
 """Maximum number of reports in one heartbeat; the others follow when these are in the inventory."""
 NOTICES_MAX = 3
 """Maximum number of notices in one heartbeat. They may stand for months, and a heartbeat should fit in one packet."""
+LACKS = "it would not start there, because these are missing: "
+"""How a notice begins if its node could not start the VM. Before protocol 7, nothing else says so."""
 
 
 def shortened(why: str) -> str:
@@ -301,3 +335,5 @@ class Domain(NamedTuple):
     """What `ManagedVm.xml` would be if the VM were read now; empty if that is not known."""
     migrated: bool = False
     """A migration has brought the VM here and started it, and it has been running since (M8)."""
+    transient: bool = False
+    """The VM has a process, but no definition: libvirt forgets it when the process ends."""

@@ -12,8 +12,7 @@ from coroctl.decision.actions import STEPS_ABOUT_VMS, Action, RunStep, Send
 from coroctl.decision.events import Answered, Heard, Late, Relayed, Tick
 from coroctl.decision.lease.cleanup import is_awaited
 from coroctl.decision.lease.peers import contacts
-from coroctl.decision.operator_requests import COLD
-from coroctl.decision.vms.events import StepAsked, VmRequest
+from coroctl.decision.vms.events import StepAsked, vm_request
 from coroctl.sim.world import dead_man
 from coroctl.sim.world.dead_man import CommitDeadMan
 
@@ -58,10 +57,7 @@ def perform(sim_node: SimNode, action: AnyAction) -> None:  # noqa: C901  (one l
         case actions.Reply(to, answer):
             cluster.post(sim_node, to, Answered(answer))
         case actions.ForwardToVms(request):
-            ident, edit = request.id, request.edit
-            cold = edit.value == COLD
-            asked = VmRequest(ident, edit.verb, edit.text, edit.node, request.origin, ident, cold)
-            sim_node.vm_core.deliver(asked)
+            sim_node.vm_core.deliver(vm_request(request)._replace(actor=request.id))
         case actions.Log():
             cluster.logged(sim_node, action)
         case actions.RaiseAlarm():

@@ -36,7 +36,8 @@ def in_words(request: Request) -> str:
         case ChangeKind.ADOPT:
             return f"adopt {request.identity}"
         case verb if verb in ABOUT_VMS:
-            cold = "cold" if edit.value else ""
-            return " ".join(word for word in (verb.value, edit.text, str(edit.node), cold) if word)
+            flag = "cold" if verb is ChangeKind.VM_MOVE else "all"
+            words = (verb.value, edit.text, str(edit.node), flag if edit.value else "")
+            return " ".join(word for word in words if word)
         case _:
             return f"{edit.verb.value} {edit.node}{f' {edit.value}' if edit.value else ''}"

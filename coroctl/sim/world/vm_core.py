@@ -55,6 +55,8 @@ class SimVmCore:
         self.sim_node = sim_node
         self.state: VmState | None = None
         self.kept = Kept()
+        self.archives: set[str] = set()
+        """The definitions that are in files."""
         self.hypervisor = SimHypervisor(sim_node)
         self.in_flight: list[tuple[int, Write]] = []
         self.wake = 0
@@ -134,6 +136,10 @@ class SimVmCore:
                 after(PULL_US, self.pull, sim_node.incarnation, action)
             case actions.ReadDomain():
                 after(READ_US, self.read, sim_node.incarnation, action)
+            case actions.FindCopies():
+                after(READ_US, self.find_copies, sim_node.incarnation, action)
+            case actions.KeepDefinition():
+                self.archive(action)
             case actions.Command():
                 self.hypervisor.command(action)
             case actions.Fence():
@@ -219,6 +225,14 @@ class SimVmCore:
             case actions.StoreRememberedVms(_, remembered):
                 self.kept = self.kept._replace(remembered=remembered)
 
+    def archive(self, action: actions.KeepDefinition) -> None:
+        """Write a definition to a file of its own."""
+        self.archives.add(action.vm.xml)
+        kept = events.DefinitionKept(action.number, f"kept/{action.vm.name}.tar.gz")
+        self.sim_node.cluster.timeline.after(
+            self.sim_node.disk.fsync_us, self.deliver_to, self.sim_node.incarnation, kept
+        )
+
     # Other nodes
 
     def reached(self, node: NodeId) -> SimVmCore | None:
@@ -248,6 +262,10 @@ class SimVmCore:
         else:
             read = events.DomainRead(action.number, found.domain, found.xml, found.memory_mib)
             self.deliver_to(incarnation, read._replace(elsewhere=self.search(action.others, found.domain.uuid)))
+
+    def find_copies(self, incarnation: int, action: actions.FindCopies) -> None:
+        uuid = action.domain.uuid
+        self.deliver_to(incarnation, events.CopiesFound(action.number, uuid, self.search(action.nodes, uuid)))
 
     def search(self, nodes: tuple[NodeId, ...], uuid: str) -> tuple[tuple[NodeId, Seen], ...]:
         """Return the state of a UUID on each of these nodes, as its daemon would answer."""

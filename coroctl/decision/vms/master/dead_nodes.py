@@ -90,7 +90,8 @@ def concerned(ctx: VmStepContext) -> set[NodeId]:
     return set(ctx.facts.unreleased) | {
         vm.node
         for vm in (ctx.inventory.vms.values() if replication.leads(ctx) else ())
-        if vm.node not in (NOBODY, ctx.instance.node) and (vm.wanted is Wanted.RUNNING or vm.seen is not Seen.OFF)
+        if vm.node not in (NOBODY, ctx.instance.node)
+        and (vm.wanted is Wanted.RUNNING or vm.is_stopping or vm.seen is not Seen.OFF)
     }
 
 

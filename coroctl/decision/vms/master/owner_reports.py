@@ -9,7 +9,7 @@ from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import LogEvent, ReadDomain
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
-from coroctl.decision.vms.master import retries
+from coroctl.decision.vms.master import retries, wanted_state
 from coroctl.decision.vms.node import reports, strays
 from coroctl.decision.vms.state import DefinitionRead
 from coroctl.decision.vms.types import NOTHING, Adopted, GivenUp, MoveRequested, Reported, Seen
@@ -57,7 +57,7 @@ def take_report(ctx: VmStepContext, node: NodeId, report: Report) -> None:
         if report.stayed == vm.live:
             replication.make(ctx, MoveRequested(report.name, NOBODY, why=report.why))
             ctx.log(LogEvent.STAYED, report.name, node, report.why)
-    elif (report.seen, node) != (vm.seen, vm.seen_on):
+    elif not wanted_state.follows_report(ctx, vm, report.seen) and (report.seen, node) != (vm.seen, vm.seen_on):
         replication.make(ctx, Reported(report.name, report.seen))
 
 

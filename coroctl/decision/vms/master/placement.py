@@ -1,7 +1,7 @@
 """As master: give VMs without an owner, one by one, to nodes that can run them.
 
 A VM goes where an operator wants it, else to any node: vm-rules.md, Recovery and M6 (f). The queue is the
-inventory itself: the VMs that have no owner and should run. So the next holder goes on where this one ended, and does
+inventory itself: the VMs that have no owner. So the next holder goes on where this one ended, and does
 not give a VM to another node that has an owner already: an owner changes only by M2.
 """
 
@@ -13,6 +13,7 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import LogEvent
+from coroctl.decision.vms.hosts import Offer, best_host, lacks
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE
 from coroctl.decision.vms.master import requests, retries
 from coroctl.decision.vms.types import RECOVERY, MoveRequested, Seen, Wanted
@@ -24,8 +25,8 @@ if TYPE_CHECKING:
 
 STARTS_AT_ONCE = 4
 """On one node: more would not be up sooner, and a VM that waits gets the best node of a later moment."""
-
-
+KEPT_OFF = "it stays off, and is defined there"
+"""The reason noted when a stopped VM gets an owner."""
 STRANDED_US = 10 * SECOND
 """A target that cannot take its VM for so long does not get it any more."""
 
@@ -33,29 +34,43 @@ STRANDED_US = 10 * SECOND
 class Host:
     """A node that VMs can be given to, during one step."""
 
-    __slots__ = ("free_mib", "node", "starting", "vm_status")
+    __slots__ = ("free_mib", "node", "starting", "stopped_mib", "vm_status")
 
     def __init__(self, node: NodeId, vm_status: VmStatus) -> None:
         self.node = node
         self.vm_status = vm_status
         self.free_mib = vm_status.free_mib
         self.starting = 0
+        self.stopped_mib = 0
+        """What the node's stopped VMs will need. It only counts for further stopped VMs, so that they are spread."""
 
     def take(self, vm: ManagedVm) -> None:
         """Reserve memory for a VM that is to start on this node, since the node does not report it as used yet."""
-        self.free_mib -= vm.memory_mib
-        self.starting += 1
+        if vm.wanted is Wanted.OFF:
+            self.stopped_mib += vm.memory_mib
+        else:
+            self.free_mib -= vm.memory_mib
+            self.starting += 1
+
+    def offer(self, vm: ManagedVm) -> Offer:
+        is_lacking = lacks(self.vm_status, vm.name)
+        has_leftover = requests.may_have_leftover(vm, self.node, self.vm_status)
+        if vm.wanted is Wanted.OFF:
+            return Offer(self.node, self.free_mib - self.stopped_mib, is_lacking, has_leftover)
+        # A node whose starts hang must not keep VMs from the other nodes.
+        return Offer(self.node, self.free_mib, is_lacking, has_leftover or self.starting >= STARTS_AT_ONCE)
 
 
 def follow(ctx: VmStepContext) -> None:
     """Place all VMs that can be placed now, and raise an alarm for each one that cannot."""
     if replication.leads(ctx):
         place_moved(ctx)
-    queue = [one for one in ctx.inventory.queue() if one.wanted is Wanted.RUNNING and one.to == NOBODY]
+    queue = [one for one in ctx.inventory.queue() if one.to == NOBODY]
     if queue and replication.leads(ctx):
-        hosts = list(hosts_of(ctx).values())
-        for vm in queue:
-            if hosts and all(host.starting >= STARTS_AT_ONCE for host in hosts):
+        hosts = hosts_of(ctx)
+        # The VMs that should run come first; the others can wait until there is room for more starts.
+        for vm in sorted(queue, key=lambda vm: vm.wanted is Wanted.OFF):
+            if hosts and all(host.starting >= STARTS_AT_ONCE for host in hosts.values()):
                 break
             place(ctx, vm, hosts)
     retries.forget_placed(ctx)
@@ -74,7 +89,7 @@ def place_moved(ctx: VmStepContext) -> None:
         why = requests.unfit(ctx, vm.to, vm)
         if not why:
             requests.grant(ctx, vm, vm.to, MOVED_LIVE if vm.seen is Seen.LEFT else MOVED)
-        elif vm.node == NOBODY and vm.wanted is Wanted.RUNNING:
+        elif vm.node == NOBODY:
             since = stranded[vm.name] = ctx.master.stranded.get(vm.name, ctx.now)
             if ctx.now >= since + STRANDED_US:
                 replication.make(ctx, MoveRequested(vm.name, NOBODY))
@@ -92,7 +107,7 @@ def hosts_of(ctx: VmStepContext) -> dict[NodeId, Host]:
     for vm in ctx.inventory.vms.values():
         host = hosts.get(vm.node)
         there = vm.seen is Seen.LEFT or (vm.seen, vm.seen_on) == (Seen.RUNNING, vm.node)
-        if host is not None and vm.wanted is Wanted.RUNNING and not there:
+        if host is not None and not there:
             host.take(vm)
     return hosts
 
@@ -115,36 +130,27 @@ def host_of(ctx: VmStepContext, node: NodeId) -> Host | None:
     return Host(node, vm_status)
 
 
-def preference(node: NodeId, free_mib: int) -> tuple[int, int]:
-    """Return a value that is largest for the node that gets the next VM."""
-    return free_mib, -node
+def place(ctx: VmStepContext, vm: ManagedVm, hosts: dict[NodeId, Host]) -> None:
+    """Grant a VM to the best node, or note what it waits for.
 
-
-def place(ctx: VmStepContext, vm: ManagedVm, hosts: list[Host]) -> None:
-    """Grant a VM to the node with most free memory that suffices, or note what it waits for.
-
-    When all such nodes have failed to start it, they get it again in turn, each after a pause.
+    When all nodes that fit have failed to start it, they get it again in turn, each after a pause.
     """
-    fitting = [one for one in hosts if one.free_mib >= vm.memory_mib]
+    should_run = vm.wanted is Wanted.RUNNING
+    # M12: a node would take what it has under another name for a leftover of this VM, and destroy it.
+    offers = [host.offer(vm) for host in hosts.values() if not requests.has_alias(host.vm_status, vm)]
+    fitting = [offer for offer in offers if offer.free_mib >= vm.memory_mib or not should_run]
     if not fitting:
         # A node that has just failed to start the VM takes none until it has removed the definition.
         if not vm.tried or retries.is_due(ctx, vm):
-            retries.wait_for(ctx, vm, f"no node has {vm.memory_mib} MiB free" if hosts else "no node can accept VMs")
+            retries.wait_for(ctx, vm, f"no node has {vm.memory_mib} MiB free" if offers else "no node can accept VMs")
         return
-    able = [one for one in fitting if one.node not in vm.tried]
-    if not able and not retries.is_due(ctx, vm):
-        return
-    # A node whose starts hang must not keep VMs from the other nodes.
-    ready = [
-        one
-        for one in able or fitting
-        if one.starting < STARTS_AT_ONCE and not requests.may_have_leftover(vm, one.node, one.vm_status)
-    ]
-    if not ready:
-        return
-    if able:
-        best = max(ready, key=lambda one: preference(one.node, one.free_mib))
+    untried = [offer for offer in fitting if offer.node not in vm.tried]
+    if untried:
+        node = best_host(untried, vm.memory_mib if should_run else None, last_resort=True)
+    elif retries.is_due(ctx, vm):
+        node = min((offer.node for offer in fitting if not offer.is_busy), key=vm.tried.index, default=None)
     else:
-        best = min(ready, key=lambda one: vm.tried.index(one.node))
-    best.take(vm)
-    requests.grant(ctx, vm, best.node, RECOVERY)
+        node = None
+    if node is not None:
+        hosts[node].take(vm)
+        requests.grant(ctx, vm, node, RECOVERY if should_run else KEPT_OFF)

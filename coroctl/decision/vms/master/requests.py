@@ -14,20 +14,20 @@ from coroctl.decision.operator_requests import ChangeKind, Verdict
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm, Answer, LogEvent, ReadDomain, StepDone, StepFailed
-from coroctl.decision.vms.master import dead_nodes, other_copies
-from coroctl.decision.vms.node import live_migration, local_vms, reports, watchdog
-from coroctl.decision.vms.state import AdoptionRead, Waiting
+from coroctl.decision.vms.master import dead_nodes, forgetting, other_copies, wanted_state
+from coroctl.decision.vms.node import identity, live_migration, local_vms, reports, watchdog
+from coroctl.decision.vms.state import Inquiry, Waiting
 from coroctl.decision.vms.types import (
     EMPTY,
     NOTHING,
     REPORTS_MAX,
     Adopted,
-    Forgotten,
     Granted,
     ManagedVm,
     MoveRequested,
     Position,
     Seen,
+    Stop,
     VmStatus,
     Wanted,
 )
@@ -53,8 +53,13 @@ CLOSED = "that node is in maintenance"
 def requested(ctx: VmStepContext, request: VmRequest) -> None:
     """Take in an operator's request. One that is known already has no second effect."""
     master = ctx.master
-    waiting, reading = (one.request.id for one in master.waiting), (one.request.id for one in master.reading)
-    if request.id in {*waiting, *reading, *(one.id for one, _ in master.unopened)}:
+    under_way = [
+        *(waiting.request for waiting in master.waiting),
+        *(inquiry.request for inquiry in master.reading),
+        *(forgetting.request for forgetting in master.forgetting),
+        *(unopened for unopened, _ in master.unopened),
+    ]
+    if any(other.id == request.id for other in under_way):
         return
     known = next((answer for answer in master.answered if answer.id == request.id), None)
     if known is not None:
@@ -87,28 +92,40 @@ def begin(ctx: VmStepContext, request: VmRequest) -> None:
         dead_nodes.confirm(ctx, request)
     elif request.verb is ChangeKind.VM_ADOPT:
         adopt(ctx, request, known)
+    elif request.is_for_all and request.verb is ChangeKind.VM_STOP:
+        wanted_state.stop_all(ctx, request)
+    elif request.is_for_all:
+        wanted_state.start_all(ctx, request)
     elif known is None:
         refuse(ctx, request, "no such VM is managed")
-    elif request.verb is ChangeKind.VM_FORGET and (known.live > NOTHING or known.seen is Seen.LEFT):
-        # A copy arrives paused, and no node would resume a forgotten VM.
-        refuse(ctx, request, f"a live migration takes it to node {known.to or known.node}")
     elif request.verb is ChangeKind.VM_FORGET:
-        ctx.log(LogEvent.FORGOTTEN, request.name, known.node)
-        wait(ctx, request, replication.make(ctx, Forgotten(request.name), request.actor))
+        forgetting.begin(ctx, request)
     elif request.verb is ChangeKind.VM_MOVE:
         move(ctx, request, known)
+    elif request.verb is ChangeKind.VM_STOP:
+        wanted_state.stop(ctx, request, known)
+    elif request.verb is ChangeKind.VM_START:
+        wanted_state.start(ctx, request, known)
     else:
         refuse(ctx, request, "the master does not support this request")
 
 
-def wait(ctx: VmStepContext, request: VmRequest, position: Position) -> None:
+def wait(ctx: VmStepContext, request: VmRequest, position: Position, remark: str = "") -> None:
     """Keep a request until its operation is acknowledged."""
-    ctx.master = ctx.master._replace(waiting=(*ctx.master.waiting, Waiting(request, position, ctx.now)))
+    ctx.master = ctx.master._replace(waiting=(*ctx.master.waiting, Waiting(request, position, ctx.now, remark)))
+
+
+def inquire(ctx: VmStepContext, request: VmRequest) -> int:
+    """Keep a request while other nodes are asked. Return the number for that action."""
+    number = ctx.number()
+    ctx.master = ctx.master._replace(reading=(*ctx.master.reading, Inquiry(number, request)))
+    return number
 
 
 def move(ctx: VmStepContext, request: VmRequest, vm: ManagedVm) -> None:
     """Ask the VM's owner to give it up for the target; a VM without an owner is then granted to the target."""
     why = CLOSED if ctx.facts.is_closed(request.node) else unfit(ctx, request.node, vm)
+    why = why or immovable(vm, vm_status_of(ctx, vm.node), may_be_cold=request.cold or not ctx.facts.migrates)
     if why:
         refuse(ctx, request, why)
     else:
@@ -116,11 +133,30 @@ def move(ctx: VmStepContext, request: VmRequest, vm: ManagedVm) -> None:
         wait(ctx, request, replication.make(ctx, MoveRequested(vm.name, request.node, live), request.actor))
 
 
+def immovable(vm: ManagedVm, owner_status: VmStatus | None, *, may_be_cold: bool) -> str:
+    """Return why the VM cannot leave its owner now, whatever the target; empty if it can."""
+    if owner_status is not None and has_alias(owner_status, vm):
+        return "it has another name in libvirt, so its definition would not move with it"
+    if live_migration.is_in_doubt(vm) and not may_be_cold:
+        return "its node has not reported whether it runs; try again, or use --cold to stop and start it"
+    return ""
+
+
+def has_alias(vm_status: VmStatus, vm: ManagedVm) -> bool:
+    """M12: return True if the node with this status has the VM's UUID under another name."""
+    return any(alias.name == vm.name for alias in vm_status.aliases)
+
+
 def unfit(ctx: VmStepContext, node: NodeId, vm: ManagedVm) -> str:
     """Return why a node cannot be given a VM; empty if it can."""
     fact = ctx.facts.nodes.get(node)
     suspended = ctx.facts.suspended if node == ctx.instance.node else fact is not None and fact.suspended
     return misfit(vm, node, vm_status_of(ctx, node), ctx.master.opened, suspended=suspended)
+
+
+def has_arrived(vm: ManagedVm, node: NodeId) -> bool:
+    """Return True if a live migration has brought the VM's memory to that node, where it waits for its grant."""
+    return vm.seen is Seen.LEFT and node == vm.to
 
 
 def misfit(vm: ManagedVm, node: NodeId, vm_status: VmStatus | None, epoch: int, *, suspended: bool) -> str:
@@ -135,11 +171,14 @@ def misfit(vm: ManagedVm, node: NodeId, vm_status: VmStatus | None, epoch: int, 
         return "that node has no hypervisor"
     if suspended:
         return "that node is suspended"
+    if has_alias(vm_status, vm):
+        return "that node has its UUID under another name"
+    # The copy has its memory already. It must not be lost because another VM is still arriving there (M6 d).
+    if has_arrived(vm, node):
+        return ""
     if vm_status.obeys.epoch != epoch or may_have_leftover(vm, node, vm_status):
         return "that node has not caught up with the inventory"
-    # A copy that has arrived has its memory already.
-    enough = vm_status.free_mib >= vm.memory_mib or (vm.seen is Seen.LEFT and node == vm.to)
-    return "" if enough else "that node does not have enough free memory"
+    return "" if vm_status.free_mib >= vm.memory_mib else "that node does not have enough free memory"
 
 
 def may_have_leftover(vm: ManagedVm, node: NodeId, vm_status: VmStatus) -> bool:
@@ -162,10 +201,8 @@ def adopt(ctx: VmStepContext, request: VmRequest, known: ManagedVm | None) -> No
     elif vm_status_of(ctx, request.node) is None:
         refuse(ctx, request, "that node is unreachable from the master")
     else:
-        number = ctx.number()
-        ctx.master = ctx.master._replace(reading=(*ctx.master.reading, AdoptionRead(number, request)))
         others = other_copies.nodes_to_ask(ctx.facts, ctx.instance.node, request.node)
-        ctx.do(ReadDomain(number, request.node, request.name, others))
+        ctx.do(ReadDomain(inquire(ctx, request), request.node, request.name, others))
 
 
 def read(ctx: VmStepContext, event: DomainRead) -> None:
@@ -182,15 +219,28 @@ def read(ctx: VmStepContext, event: DomainRead) -> None:
     elif why := why_not_adopt(ctx, request.node, known, event):
         refuse(ctx, request, why)
     else:
-        wanted = Wanted.OFF if domain.seen is Seen.OFF else Wanted.RUNNING
-        fresh = ManagedVm(domain.name, domain.uuid, event.xml, request.node, wanted, domain.seen, request.node)
-        vm = (known or fresh)._replace(xml=event.xml, memory_mib=event.memory_mib, wanted=wanted)
+        vm = adopted(known, request.node, event)
         wait(ctx, request, replication.make(ctx, Adopted(vm), request.actor))
         ctx.log(LogEvent.ADOPTED, request.name, request.node)
 
 
+def adopted(known: ManagedVm | None, node: NodeId, found: DomainRead) -> ManagedVm:
+    """Return the inventory's row for a VM that has been read. A repeated adoption withdraws no stop request."""
+    domain = found.domain
+    vm = known or ManagedVm(domain.name, domain.uuid, found.xml, node, Wanted.OFF, domain.seen, node)
+    vm = vm._replace(xml=found.xml, memory_mib=found.memory_mib)
+    if vm.is_stopping:
+        return vm
+    if domain.seen is not Seen.OFF:
+        return vm._replace(wanted=Wanted.RUNNING, stop=Stop.NONE)
+    # A VM that was wanted running does not become dormant again.
+    return vm._replace(wanted=Wanted.OFF, stop=Stop.DONE) if vm.wanted is Wanted.RUNNING else vm
+
+
 def why_not_adopt(ctx: VmStepContext, node: NodeId, known: ManagedVm | None, found: DomainRead) -> str:
     """M9 (a): return why an adoption on that node could cost a guest on another one; empty if it could not."""
+    if former_name := other_copies.other_name(ctx.inventory, found.domain):
+        return f"its UUID is already managed as {former_name}; forget that first"
     if not other_copies.are_at_risk(known) or not ctx.instance.mutation_flags.adoption_asks_other_nodes:
         return ""
     return other_copies.objection(other_copies.from_answers(ctx.facts, node, found))
@@ -203,8 +253,8 @@ def read_failed(ctx: VmStepContext, number: int, why: str) -> None:
         refuse(ctx, found.request, why)
 
 
-def taken(ctx: VmStepContext, number: int) -> AdoptionRead | None:
-    """Remove and return the adoption whose reading has that number; None if there is none."""
+def taken(ctx: VmStepContext, number: int) -> Inquiry | None:
+    """Remove and return the request whose inquiry has that number; None if there is none."""
     reading = ctx.master.reading
     found = next((one for one in reading if one.number == number), None)
     if found is not None:
@@ -243,17 +293,21 @@ def answer_waiting(ctx: VmStepContext) -> None:
     kept = []
     for waiting in ctx.master.waiting:
         if not replication.leads(ctx):
-            end(ctx, waiting.request, Verdict.UNKNOWN, "the master's lease ended before every replica had stored it")
+            end_unknown(ctx, waiting, "the master's lease ended before every replica had stored it")
         elif ctx.replica.acknowledged >= waiting.position:
-            end(ctx, waiting.request, Verdict.OK)
+            end(ctx, waiting.request, Verdict.OK, waiting.remark)
         elif ctx.now >= waiting.since + PATIENCE_US:
             nodes = ", ".join(map(str, replication.behind(ctx, waiting.position))) or "none is reachable"
-            end(ctx, waiting.request, Verdict.UNKNOWN, f"not stored yet by the replicas of all nodes: {nodes}")
+            end_unknown(ctx, waiting, f"not stored yet by the replicas of all nodes: {nodes}")
         else:
             ctx.wake_at(waiting.since + PATIENCE_US)
             kept.append(waiting)
     if len(kept) < len(ctx.master.waiting):
         ctx.master = ctx.master._replace(waiting=tuple(kept))
+
+
+def end_unknown(ctx: VmStepContext, waiting: Waiting, why: str) -> None:
+    end(ctx, waiting.request, Verdict.UNKNOWN, f"{why}; {waiting.remark}" if waiting.remark else why)
 
 
 def note_behind(ctx: VmStepContext) -> None:
@@ -312,7 +366,7 @@ def undone(ctx: VmStepContext, step: Step) -> str:
         case Step.BRING_INVENTORY:
             return unready(ctx)
         case Step.PAUSE_VMS if ctx.facts.suspended:
-            left = local_vms.running(ctx)
+            left = local_vms.to_pause(ctx)
             return f"still running: {', '.join(vm.name for vm in left)}" if left else ""
         case _:
             return ""
@@ -355,4 +409,6 @@ def own_vm_status(ctx: VmStepContext) -> VmStatus:
         said,
         tuple(wait for _, wait in sorted(ctx.fences.waits.items())),
         reports.first_notices(ctx, REPORTS_MAX - len(own_reports)),
+        ctx.local.lacks,
+        identity.aliases(ctx.local),
     )

@@ -1,4 +1,4 @@
-"""As master: VMs that no node could start. What each one waits for, its alarm, and when it is tried again.
+"""As master: VMs that no node could start, or define. What each one waits for, its alarm, and when it is tried again.
 
 This is kept in memory only. The next master begins with the shortest pause, and learns the reason from its first try.
 """
@@ -34,19 +34,34 @@ def is_due(ctx: VmStepContext, vm: ManagedVm) -> bool:
     known = ctx.master.unplaced.get(vm.name, Unplaced())
     if not known.retry_at:
         pause_s = PAUSES_S[min(known.pauses, len(PAUSES_S) - 1)]
-        nodes = f"its start failed on node {', '.join(map(str, sorted(vm.tried)))}"
+        what = "its start failed" if vm.wanted is Wanted.RUNNING else "it could not be defined"
+        nodes = f"{what} on node {', '.join(map(str, sorted(vm.tried)))}"
         why = f"{nodes}: {known.failure}" if known.failure else nodes
         known = Unplaced(why, known.failure, known.pauses + 1, ctx.now + pause_s * SECOND, ctx.wall_s + pause_s)
-        note(ctx, vm.name, known)
-        ctx.alarm(Alarm.NOT_PLACED, vm.name, why)
+        announce(ctx, vm, known)
     return ctx.is_due(known.retry_at)
 
 
 def wait_for(ctx: VmStepContext, vm: ManagedVm, why: str) -> None:
     """Note that no node can take the VM at present. It is placed as soon as one can."""
     known = ctx.master.unplaced.get(vm.name, Unplaced())
-    note(ctx, vm.name, known._replace(why=why, retry_s=0))
-    ctx.alarm(Alarm.NOT_PLACED, vm.name, why)
+    announce(ctx, vm, known._replace(why=why, retry_s=0))
+
+
+def announce(ctx: VmStepContext, vm: ManagedVm, unplaced: Unplaced) -> None:
+    """Publish what a VM waits for. That is an alarm if it should run, and otherwise only a warning."""
+    should_run = vm.wanted is Wanted.RUNNING
+    note(ctx, vm.name, unplaced._replace(should_run=should_run))
+    if should_run:
+        ctx.alarm(Alarm.NOT_PLACED, vm.name, unplaced.why)
+
+
+def end(ctx: VmStepContext, name: str) -> None:
+    """Drop the VM's pause and its alarm."""
+    if name in ctx.master.unplaced:
+        rest = {other: unplaced for other, unplaced in ctx.master.unplaced.items() if other != name}
+        ctx.master = ctx.master._replace(unplaced=rest)
+    ctx.over(Alarm.NOT_PLACED, name)
 
 
 def note(ctx: VmStepContext, name: str, unplaced: Unplaced) -> None:
@@ -57,13 +72,13 @@ def note(ctx: VmStepContext, name: str, unplaced: Unplaced) -> None:
 def forget_placed(ctx: VmStepContext) -> None:
     """End the alarms of VMs that wait no longer. An alarm stands during a new attempt, until that has succeeded."""
     vms = ctx.inventory.vms if replication.leads(ctx) else {}
-    kept = {name: one for name, one in ctx.master.unplaced.items() if name in vms and waits(vms[name])}
-    if len(kept) < len(ctx.master.unplaced):
-        for name in sorted(ctx.master.unplaced.keys() - kept.keys()):
-            ctx.over(Alarm.NOT_PLACED, name)
-        ctx.master = ctx.master._replace(unplaced=kept)
+    for name in sorted(ctx.master.unplaced):
+        if name not in vms or not waits(vms[name]):
+            end(ctx, name)
 
 
 def waits(vm: ManagedVm) -> bool:
-    """Return True if the VM should run and has no owner, or one that is trying again."""
-    return vm.wanted is Wanted.RUNNING and (vm.node == NOBODY or (bool(vm.tried) and vm.seen is not Seen.PAUSED))
+    """Return True if the VM has no owner, or one that is trying again."""
+    if vm.wanted is Wanted.OFF:
+        return vm.node == NOBODY or vm.seen is Seen.FAILED
+    return vm.node == NOBODY or (bool(vm.tried) and vm.seen is not Seen.PAUSED)

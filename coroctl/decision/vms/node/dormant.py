@@ -1,4 +1,4 @@
-"""Dormant VMs (M9 b): those that are not meant to run, and that their owner does not report as running.
+"""Dormant VMs (M9 b): those that were adopted while off, and have not been started since.
 
 A process of such a VM on another node may be the only copy of a guest, which an adoption has overlooked.
 """
@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.vms.types import NOTHING, Seen, Wanted
+from coroctl.decision.vms.types import NOTHING, Seen, Stop, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.state import VmStepContext
@@ -25,7 +25,9 @@ def is_dormant(vm: ManagedVm) -> bool:
     is_reported_running = vm.seen in (Seen.RUNNING, Seen.LEFT)
     # M6 (b) needs a target that has removed every earlier copy.
     migrates = vm.live > NOTHING
-    return vm.wanted is Wanted.OFF and not is_reported_running and not migrates
+    # A VM that was stopped has run under management, so any other copy is older than the disks.
+    was_never_wanted = vm.wanted is Wanted.OFF and vm.stop is Stop.NONE
+    return was_never_wanted and not is_reported_running and not migrates
 
 
 def is_protected(ctx: VmStepContext, vm: ManagedVm) -> bool:

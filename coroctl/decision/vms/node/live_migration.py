@@ -17,7 +17,7 @@ from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.actions import LogEvent
 from coroctl.decision.vms.node import definitions, dormant, strays
 from coroctl.decision.vms.state import OutgoingMigration
-from coroctl.decision.vms.types import NOTHING, Domain, ManagedVm, Seen, shortened
+from coroctl.decision.vms.types import NOTHING, Domain, ManagedVm, Seen, Wanted, shortened
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.state import VmStepContext
@@ -131,7 +131,8 @@ def is_leftover(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> boo
         return False
     if domain.seen is Seen.PAUSED and not domain.arriving and dormant.is_protected(ctx, vm):
         return False  # M9 (b): it may be the only copy. It stays paused, like one that an operator has paused.
-    return vm.seen_on != ctx.instance.node
+    is_defined_for_this_grant = domain.seen is Seen.OFF and ctx.local.defined.get(vm.name) == vm.grant
+    return vm.seen_on != ctx.instance.node and not is_defined_for_this_grant
 
 
 def arrived(ctx: VmStepContext, vm: ManagedVm) -> bool:
@@ -145,4 +146,12 @@ def arrived(ctx: VmStepContext, vm: ManagedVm) -> bool:
 def may_be_live(vm: ManagedVm, node: NodeId, *, migrates: bool, cold: bool) -> bool:
     """M6 (a): return True if a move can be live: the VM runs, as its owner has reported under this grant."""
     runs = (vm.seen, vm.seen_on) == (Seen.RUNNING, vm.node)
-    return migrates and not cold and runs and node != vm.node
+    return migrates and not cold and runs and node != vm.node and not vm.is_stopping
+
+
+def is_in_doubt(vm: ManagedVm) -> bool:
+    """Return True if the VM may be running, although its owner has not said so. A move would have to be cold."""
+    if vm.node == NOBODY or vm.is_stopping or vm.seen is Seen.FAILED:
+        return False
+    is_unreported = vm.seen_on != vm.node and (vm.wanted is Wanted.RUNNING or vm.seen is Seen.LEFT)
+    return vm.seen is Seen.UNKNOWN or is_unreported

@@ -1,7 +1,8 @@
 """This node's own VMs: when they are started and resumed (M1), destroyed (M3), paused (M4), and given up (M2 a).
 
 `live_migration` has the rules for VMs that are moved live (M6), `strays` for those that virsh has moved (M8), and
-`dormant` for those whose processes are never destroyed (M9). `foreign_vms` finds those that this node does not own.
+`dormant` for those whose processes are never destroyed (M9). `foreign_vms` finds those that this node does not own,
+and `identity` those that were renamed or undefined (M12).
 
 Why a later incarnation of this node, which does not remember that a VM was given up, does not start it again: it starts
 nothing before it has caught up with a holder that has heard of it (replication.told_by_leader). What the holder has
@@ -16,7 +17,8 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm, Command, LogEvent, VmCommand
-from coroctl.decision.vms.node import definitions, dormant, foreign_vms, live_migration, strays
+from coroctl.decision.vms.node import definitions, dormant, foreign_vms, identity, live_migration, strays
+from coroctl.decision.vms.node.identity import domain_of
 from coroctl.decision.vms.node.remembered import forget_paused, store_remembered
 from coroctl.decision.vms.state import Released
 from coroctl.decision.vms.types import (
@@ -62,6 +64,7 @@ def owned(ctx: VmStepContext) -> list[ManagedVm]:
 def act(ctx: VmStepContext) -> None:
     """Give the hypervisor the commands that the rules ask for."""
     forget_given_up(ctx)
+    identity.note_renamed(ctx)
     if ctx.local.domains is not None:
         if ctx.facts.suspended:
             pause_all(ctx)
@@ -109,12 +112,6 @@ def aborts(ctx: VmStepContext, command: VmCommand, vm: ManagedVm) -> bool:
     return migrates and command is VmCommand.PAUSE and ctx.instance.mutation_flags.copying_is_aborted
 
 
-def domain_of(ctx: VmStepContext, vm: ManagedVm) -> Domain | None:
-    """Return the VM as the hypervisor shows it; None if the hypervisor does not have it."""
-    found = (ctx.local.domains or {}).get(vm.name)
-    return found if found is not None and found.uuid == vm.uuid else None
-
-
 # M4
 
 
@@ -129,10 +126,11 @@ def managed(ctx: VmStepContext) -> list[ManagedVm]:
 
 
 def pause_all(ctx: VmStepContext) -> None:
-    """M4: pause every managed VM that runs."""
+    """M4: pause the managed VMs that run."""
     if not ctx.instance.mutation_flags.pause_below_quorum:
         return
-    found, remembered = running(ctx), ctx.local.remembered
+    found = to_pause(ctx)
+    remembered = ctx.local.remembered
     paused = remembered.paused.union(one.name for one in found)
     if paused != remembered.paused:
         ctx.local = ctx.local._replace(remembered=remembered._replace(paused=paused), unstored_since=ctx.now)
@@ -156,10 +154,20 @@ def is_pause_stored(ctx: VmStepContext, name: str) -> bool:
     return ctx.is_due(local.unstored_since + STORED_US)
 
 
-def running(ctx: VmStepContext) -> list[ManagedVm]:
-    """Return the managed VMs that run now."""
+def to_pause(ctx: VmStepContext) -> list[ManagedVm]:
+    """Return the managed VMs that run now, and must not while this node is suspended."""
     found = ((vm, domain_of(ctx, vm)) for vm in managed(ctx))
-    return [vm for vm, domain in found if domain is not None and domain.seen is Seen.RUNNING]
+    running = [vm for vm, domain in found if domain is not None and domain.seen is Seen.RUNNING]
+    return [vm for vm in running if not may_finish(ctx, vm)]
+
+
+def may_finish(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if the guest may go on without quorum, because its host is shutting down."""
+    # A suspension is an order, and a closed storage port means that the VM may already run elsewhere (D5).
+    if not ctx.instance.leaving or ctx.facts.out_of_service:
+        return False
+    # A pause that has begun is completed, and M6 (e) needs the pause to abort a migration.
+    return vm.name not in ctx.local.remembered.paused and vm.live == NOTHING and vm.node == ctx.instance.node
 
 
 # M3
@@ -213,11 +221,11 @@ def start_or_resume(ctx: VmStepContext, vm: ManagedVm) -> None:
     if vm.name in ctx.local.given_up:
         return
     if vm.to not in (NOBODY, ctx.instance.node) and vm.live == NOTHING:
+        if vm.name in ctx.local.remembered.paused:
+            keep_running(ctx, vm, domain)  # A paused guest cannot shut down, and would be powered off.
         # M7: a VM that runs is not stopped for a move that would lose its definition.
-        if seen is Seen.OFF or not definitions.differs(ctx, vm):
+        elif seen is Seen.OFF or not definitions.differs(ctx, vm):
             stop_and_release(ctx, vm, seen)
-        elif vm.name in ctx.local.remembered.paused:
-            keep_running(ctx, vm, domain)
     elif live_migration.departs(ctx, vm) or live_migration.has_left(vm, domain):
         migrate_away(ctx, vm, domain)
     else:
@@ -225,7 +233,7 @@ def start_or_resume(ctx: VmStepContext, vm: ManagedVm) -> None:
 
 
 def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> None:
-    """Start or resume a VM that this node owns and keeps, if that is needed."""
+    """Bring a VM that this node owns and keeps to its wanted state."""
     seen = domain.seen if domain is not None else Seen.OFF
     if live_migration.is_leftover(ctx, vm, domain):
         if not arriving(ctx, vm):
@@ -236,11 +244,34 @@ def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> No
     elif seen in LIVE and vm.name in ctx.local.remembered.paused and not arriving(ctx, vm):
         # Also if it is shown as running: a pause may be under way, even one of a former incarnation.
         give_command(ctx, VmCommand.RESUME, vm)
-    elif seen is Seen.OFF and vm.wanted is Wanted.RUNNING and not ctx.instance.leaving:
-        if not strays.may_run_elsewhere(ctx, vm):
-            give_command(ctx, VmCommand.START, vm)
-    elif domain is None and vm.wanted is Wanted.OFF and vm.seen_on == ctx.instance.node:
+    elif vm.is_stopping and not has_stopped(ctx, vm):
+        # Also if it is shown as off: a start may be under way (M2 a).
+        give_command(ctx, VmCommand.STOP, vm)
+    elif needs_definition(ctx, vm):
         give_command(ctx, VmCommand.DEFINE, vm)
+    elif seen is Seen.OFF and vm.wanted is Wanted.RUNNING and may_start(ctx, vm):
+        give_command(ctx, VmCommand.START, vm)
+
+
+def has_stopped(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """M10: return True if the stop request is carried out. A `virsh start` after that is not undone."""
+    return ctx.local.stopped.get(vm.name) == vm.grant
+
+
+def needs_definition(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if the VM is to be defined here, and no start will do that."""
+    if identity.stays_undefined(ctx, vm):
+        return False
+    if domain_of(ctx, vm) is None:
+        return vm.wanted is Wanted.OFF
+    return vm.name in ctx.local.undefined
+
+
+def may_start(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    if ctx.instance.leaving or identity.stays_undefined(ctx, vm):
+        return False
+    # P2: in both cases, a copy may be running of which the inventory knows nothing.
+    return not strays.may_run_elsewhere(ctx, vm) and not identity.runs_elsewhere(ctx, vm)
 
 
 def migrate_away(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> None:
@@ -292,6 +323,18 @@ def forget_given_up(ctx: VmStepContext) -> None:
     kept = {name: one for name, one in given_up.items() if name in vms and vms[name].grant == one.grant}
     if len(kept) < len(given_up):
         ctx.local = ctx.local._replace(given_up=kept)
+    local = ctx.local
+    if local.stopped or local.defined or local.undefined:
+        ctx.local = local._replace(
+            stopped=still_owned(ctx, local.stopped),
+            defined=still_owned(ctx, local.defined),
+            undefined=still_owned(ctx, local.undefined),
+        )
+
+
+def still_owned(ctx: VmStepContext, grants: dict[str, Position]) -> dict[str, Position]:
+    vms = ctx.inventory.vms
+    return {name: grant for name, grant in grants.items() if name in vms and vms[name].node == ctx.instance.node}
 
 
 def release_unmanaged(ctx: VmStepContext) -> None:
@@ -309,7 +352,9 @@ def release_unmanaged(ctx: VmStepContext) -> None:
 
 def shown(ctx: VmStepContext, domains: tuple[Domain, ...], free_mib: int) -> None:
     """Record all VMs that the hypervisor has, and its free memory."""
+    former = ctx.local.domains or {}
     ctx.local = ctx.local._replace(domains={domain.name: domain for domain in domains}, free_mib=free_mib)
+    identity.note_undefined(ctx, former)
 
 
 def gone(ctx: VmStepContext) -> None:
@@ -331,6 +376,8 @@ def ended(ctx: VmStepContext, number: int, why: str | None) -> None:
         ctx.over(Alarm.COMMAND, found)
         if command is VmCommand.START:
             started(ctx, found)
+        elif command is VmCommand.DEFINE:
+            defined(ctx, found)
         elif command is VmCommand.STOP:
             stopped(ctx, found)
         elif command is VmCommand.RESUME:
@@ -347,7 +394,7 @@ def failed(ctx: VmStepContext, name: str, command: VmCommand, why: str) -> None:
     # A VM that a migration has left where it was has not failed. That is logged as STAYED.
     if command is not VmCommand.MIGRATE or vm is None or is_off(ctx, vm):
         ctx.log(LogEvent.COMMAND_FAILED, name, detail=f"{command.value}: {why}")
-    if command is VmCommand.START and vm is not None and vm.node == ctx.instance.node:
+    if vm is not None and is_for_the_next_node(ctx, vm, command):
         if is_off(ctx, vm):
             give_up(ctx, vm, Seen.FAILED, why)
             allow_again(ctx, name)  # the master decides when
@@ -356,6 +403,13 @@ def failed(ctx: VmStepContext, name: str, command: VmCommand, why: str) -> None:
         not_copied(ctx, name, why)
     else:
         ctx.alarm(Alarm.COMMAND, name, f"{command.value}: {why}")
+
+
+def is_for_the_next_node(ctx: VmStepContext, vm: ManagedVm, command: VmCommand) -> bool:
+    """Return True if another node is to try what has failed here."""
+    # M12: the other node would undo what an operator has just done with virsh.
+    is_changed_by_hand = vm.name in ctx.local.renamed or identity.stays_undefined(ctx, vm)
+    return command in (VmCommand.START, VmCommand.DEFINE) and vm.node == ctx.instance.node and not is_changed_by_hand
 
 
 def allow_again(ctx: VmStepContext, name: str) -> None:
@@ -383,19 +437,27 @@ def started(ctx: VmStepContext, name: str) -> None:
         ctx.log(LogEvent.RECOVERED, name)
 
 
+def defined(ctx: VmStepContext, name: str) -> None:
+    if (vm := ctx.inventory.vms.get(name)) is not None:
+        ctx.local = ctx.local._replace(defined={**ctx.local.defined, name: vm.grant})
+
+
 def stopped(ctx: VmStepContext, name: str) -> None:
-    """Give the VM up if another node is (still) to have it: it is off, and no start is under way."""
+    """The VM is off, and no start is under way. That fulfils a stop request, and releases it for a move."""
     vm = ctx.inventory.vms.get(name)
-    if vm is None or vm.node != ctx.instance.node or vm.to in (NOBODY, vm.node):
+    if vm is None or vm.node != ctx.instance.node or not is_off(ctx, vm):
         return
-    if is_off(ctx, vm):
+    if vm.to not in (NOBODY, vm.node):
         left = live_migration.has_left(vm, domain_of(ctx, vm))
         give_up(ctx, vm, Seen.LEFT if left else Seen.OFF)
+    elif vm.is_stopping:
+        ctx.local = ctx.local._replace(stopped={**ctx.local.stopped, name: vm.grant})
 
 
 def resumed(ctx: VmStepContext, name: str) -> None:
     """Remove the note of the pause: no pause of the VM is under way any more."""
-    domain = (ctx.local.domains or {}).get(name)
+    vm = ctx.inventory.vms.get(name)
+    domain = (ctx.local.domains or {}).get(name) if vm is None else domain_of(ctx, vm)
     if domain is not None and domain.seen is Seen.RUNNING:
         forget_paused(ctx, name)
 

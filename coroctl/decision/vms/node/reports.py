@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.vms.node import definitions, dormant, foreign_vms, live_migration, strays
-from coroctl.decision.vms.node.local_vms import LIVE, domain_of, owned
+from coroctl.decision.vms.node import definitions, dormant, foreign_vms, identity, live_migration, strays
+from coroctl.decision.vms.node.identity import domain_of
+from coroctl.decision.vms.node.local_vms import LIVE, has_stopped, needs_definition, owned
 from coroctl.decision.vms.types import (
     NOTICES_MAX,
     REPORTS_MAX,
@@ -14,6 +15,7 @@ from coroctl.decision.vms.types import (
     Notice,
     Report,
     Seen,
+    Wanted,
     shortened,
 )
 
@@ -24,10 +26,17 @@ if TYPE_CHECKING:
 def reports(ctx: VmStepContext) -> tuple[Report, ...]:
     """Return reports of strays, and of own VMs for which the inventory says otherwise, REPORTS_MAX at most.
 
-    Those that only report a changed definition come last, as the least urgent.
+    Those that leave the VM's state as it is come last, as the least urgent.
     """
     found = [*strays.reports(ctx), *(report for vm in owned(ctx) if (report := report_of(ctx, vm)) is not None)]
-    return tuple(sorted(found, key=lambda one: one.redefined and not one.given_up)[:REPORTS_MAX])
+    return tuple(sorted(found, key=lambda report: can_wait(ctx, report))[:REPORTS_MAX])
+
+
+def can_wait(ctx: VmStepContext, report: Report) -> bool:
+    vm = ctx.inventory.vms[report.name]
+    # A master with an earlier release never takes this report (M10 b), which must not crowd out the others.
+    only_asks_for_protection = report == Report(vm.name, vm.grant, Seen.RUNNING) and vm.seen is Seen.RUNNING
+    return only_asks_for_protection or (report.redefined and not report.given_up)
 
 
 def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
@@ -42,21 +51,36 @@ def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
         return None
     if ctx.local.domains is None and vm.seen_on != ctx.instance.node:
         return None  # there may be a leftover, which is only recognized until the first report
-    seen, why = seen_of(ctx, vm), live_migration.stayed(ctx, vm)
+    if ctx.local.domains is not None and domain is None and needs_definition(ctx, vm):
+        return None  # M11: the master takes a report as proof that the VM is defined here
+    seen = seen_of(ctx, vm)
+    why = live_migration.stayed(ctx, vm)
     if why and not live_migration.is_stuck(vm, domain):
         return Report(vm.name, vm.grant, seen, stayed=vm.live, why=why)
+    if vm.is_stopping and has_stopped(ctx, vm):
+        return Report(vm.name, vm.grant, Seen.OFF)
+    if vm.is_stopping and seen is Seen.OFF:
+        return None  # M10 (a): that report would end the request, although a start may be under way
+    return change_of(ctx, vm, seen)
+
+
+def change_of(ctx: VmStepContext, vm: ManagedVm, seen: Seen) -> Report | None:
+    """Return the report of a VM's state or definition, if the inventory has another."""
     if (seen, ctx.instance.node) != (vm.seen, vm.seen_on):
         return Report(vm.name, vm.grant, seen)
-    return Report(vm.name, vm.grant, seen, redefined=True) if definitions.differs(ctx, vm) else None
+    if definitions.differs(ctx, vm):
+        return Report(vm.name, vm.grant, seen, redefined=True)
+    is_unprotected = seen is Seen.RUNNING and vm.wanted is Wanted.OFF and not vm.is_stopping
+    return Report(vm.name, vm.grant, seen) if is_unprotected else None
 
 
 def notices(master: MasterState, local: LocalVms) -> list[Notice]:
     """Return this node's notices about VMs, the worst first."""
     waiting = sorted((name, one) for name, one in master.unplaced.items() if one.why)
-    unplaced = (Notice(name, one.why, unplaced=True, retry_s=one.retry_s) for name, one in waiting)
+    unplaced = (Notice(name, one.why, unplaced=one.should_run, retry_s=one.retry_s) for name, one in waiting)
     missing = (Notice(name, strays.MISSING) for name in local.missing)
     spared = (Notice(name, dormant.SPARED) for name in local.spared)
-    return [*unplaced, *missing, *spared, *local.warnings]
+    return [*unplaced, *missing, *spared, *identity.notices(local), *local.warnings]
 
 
 def first_notices(ctx: VmStepContext, room: int) -> tuple[Notice, ...]:
@@ -78,10 +102,16 @@ def processes(ctx: VmStepContext) -> int:
     if ctx.local.domains is None:
         return UNKNOWN_COUNT
     # M9 (b): no other node is given a spared copy's VM to run, so the watchdog need not reset this one for it.
-    known = ctx.inventory.vms.keys() - foreign_vms.spared(ctx)
-    names = ctx.local.remembered.managed
-    return sum(
-        1
-        for domain in ctx.local.domains.values()
-        if domain.seen in LIVE and (domain.name in known or domain.name in names)
-    )
+    spared = foreign_vms.spared(ctx)
+    remembered = ctx.local.remembered.managed
+    vms = ctx.inventory.vms
+    count = 0
+    for name, domain in ctx.local.domains.items():
+        if name in vms:
+            is_managed = vms[name].uuid == domain.uuid and (name not in spared or name in remembered)
+        else:
+            is_managed = name in remembered
+        if is_managed and domain.seen in LIVE:
+            count += 1
+    own_renamed = (domain for name, domain in ctx.local.renamed.items() if name in remembered)
+    return count + sum(1 for domain in own_renamed if domain.seen in LIVE)

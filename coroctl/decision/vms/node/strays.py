@@ -31,7 +31,9 @@ MISSING = (
 
 def watch(ctx: VmStepContext) -> None:
     """Note which VMs have come or gone without a request. Only valid if this node has caught up."""
-    local, strays, left_since = ctx.local, {}, {}
+    local = ctx.local
+    strays = {}
+    left_since = {name: local.left_since.get(name, ctx.now) for name in renamed_and_left(ctx)}
     for name, domain in (local.domains or {}).items():
         if not (domain.left or domain.migrated or name in local.strays):
             continue
@@ -49,6 +51,12 @@ def watch(ctx: VmStepContext) -> None:
 
 
 # The owner
+
+
+def renamed_and_left(ctx: VmStepContext) -> list[str]:
+    """Return this node's own VMs that were migrated away under another name (M12)."""
+    left = (name for name, domain in ctx.local.renamed.items() if domain.left)
+    return [name for name in left if ctx.inventory.vms[name].node == ctx.instance.node]
 
 
 def may_run_elsewhere(ctx: VmStepContext, vm: ManagedVm) -> bool:

@@ -1,0 +1,110 @@
+"""Which of the hypervisor's VMs is a managed one (M12): the one with its UUID, whatever virsh has done to it.
+
+This module notices renames and removed definitions. `local_vms` gives the commands.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.decision.vms import replication
+from coroctl.decision.vms.actions import VmCommand
+from coroctl.decision.vms.types import REPORTS_MAX, Alias, Notice, Seen
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from coroctl.decision.vms.state import LocalVms, VmStepContext
+    from coroctl.decision.vms.types import Domain, ManagedVm
+
+UNDEFINED = (
+    "it was undefined with virsh, and is not restarted here; to delete it, run coroctl vm forget; to define it again"
+    " and run it, coroctl vm start"
+)
+
+
+def domain_of(ctx: VmStepContext, vm: ManagedVm) -> Domain | None:
+    """Return the VM as the hypervisor shows it, under any name; None if it does not show it."""
+    return _find(ctx.local.domains or {}, vm)
+
+
+def _find(domains: Mapping[str, Domain], vm: ManagedVm) -> Domain | None:
+    named = domains.get(vm.name)
+    if named is not None and named.uuid == vm.uuid:
+        return named
+    return next((domain for domain in domains.values() if domain.uuid == vm.uuid), None)
+
+
+# Other names
+
+
+def note_renamed(ctx: VmStepContext) -> None:
+    """Record the managed VMs that are here under another name. During an outage of libvirt, the last record stands."""
+    if ctx.local.domains is None:
+        return
+    vms = ctx.inventory.vms
+    unknown = {
+        domain.uuid: domain
+        for name, domain in ctx.local.domains.items()
+        if name not in vms or vms[name].uuid != domain.uuid
+    }
+    renamed = {name: unknown[vm.uuid] for name, vm in vms.items() if vm.uuid in unknown} if unknown else {}
+    if renamed != ctx.local.renamed:
+        ctx.local = ctx.local._replace(renamed=renamed)
+
+
+def aliases(local: LocalVms) -> tuple[Alias, ...]:
+    """Return the renamed VMs for a heartbeat. Those that run come first, because they keep others from starting."""
+    found = [Alias(name, domain.seen) for name, domain in sorted(local.renamed.items())]
+    return tuple(sorted(found, key=lambda alias: alias.seen is not Seen.RUNNING)[:REPORTS_MAX])
+
+
+def runs_elsewhere(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if another node says that it runs the VM's UUID under another name."""
+    running = Alias(vm.name, Seen.RUNNING)
+    is_reported = any(running in fact.vm_status.aliases for fact in replication.heard(ctx).values())
+    return is_reported and ctx.instance.mutation_flags.alias_is_not_started
+
+
+# Removed definitions
+
+
+def note_undefined(ctx: VmStepContext, former: Mapping[str, Domain]) -> None:
+    """Record each own VM that had a definition among the `former` domains, and has lost it to somebody else."""
+    undefined = {}
+    for vm in ctx.inventory.owned(ctx.instance.node):
+        if _is_defined(domain_of(ctx, vm)):
+            continue
+        if vm.name in ctx.local.undefined:
+            undefined[vm.name] = ctx.local.undefined[vm.name]
+        elif _is_defined(_find(former, vm)) and not _may_be_removed_here(ctx, vm):
+            undefined[vm.name] = vm.grant
+    if undefined != ctx.local.undefined:
+        ctx.local = ctx.local._replace(undefined=undefined)
+
+
+def _is_defined(domain: Domain | None) -> bool:
+    return domain is not None and not domain.transient
+
+
+def _may_be_removed_here(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if corolistener may have removed the definition itself, as a leftover (M7 c)."""
+    _, command = ctx.local.commands.get(vm.name, (0, None))
+    return vm.seen_on != ctx.instance.node or command in (VmCommand.DESTROY, VmCommand.UNDEFINE)
+
+
+def stays_undefined(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if an operator may be deleting the VM. Any request that renews the grant has it defined again."""
+    return ctx.local.undefined.get(vm.name) == vm.grant
+
+
+def notices(local: LocalVms) -> list[Notice]:
+    renamed = [Notice(name, _renamed_text(domain)) for name, domain in sorted(local.renamed.items())]
+    return [*renamed, *(Notice(name, UNDEFINED) for name in sorted(local.undefined))]
+
+
+def _renamed_text(domain: Domain) -> str:
+    return (
+        f"libvirt has its UUID under the name {domain.name}; to keep that name, run coroctl vm forget, and adopt it"
+        " under the new name; otherwise rename it back, or undefine it"
+    )
