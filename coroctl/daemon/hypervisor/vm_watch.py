@@ -89,6 +89,11 @@ class VmWatch:
         found = {**self._of_others, **self._of_own}
         return [Notice(name, text) for name in sorted(found.keys() & self._vms.keys()) for text in found[name]]
 
+    @property
+    def lacking(self) -> frozenset[str]:
+        """The managed VMs that this node could not start, or for which its check gave no answer."""
+        return frozenset(self._of_others.keys() & self._vms.keys())
+
     def forget(self, name: str) -> None:
         for known in (self.definitions, self._of_own, self._read):
             known.pop(name, None)
