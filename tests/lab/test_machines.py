@@ -13,7 +13,7 @@ from coroctl.lab.host.processes import this_process
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from coroctl.lab.vms import vms
-from coroctl.lab.vms.guest_firmware import LINE
+from coroctl.lab.vms.guest_firmware import LINE, PERIOD_US
 from tests.checker.checker import Checker
 from tests.lab.lab import Lab
 from tests.lab.on_node import TOP, run_on_node
@@ -52,6 +52,25 @@ def test_each_machine_counts_on_its_node_and_nowhere_else(lab: Lab) -> None:
 
 def test_none_of_them_starts_by_itself(lab: Lab) -> None:
     assert lab.run("node1", "virsh", "-q", "list", "--all", "--name", "--autostart").split() == []
+
+
+def test_libvirt_guests_shuts_down_a_quick_and_a_slow_guest_but_not_a_deaf_one(lab: Lab) -> None:
+    node = lab.plan.node("node2")
+    guests = {"quick": 0, "slow": 2, "deaf": None}
+    for name, shutdown_s in guests.items():
+        definition = vms.xml(name, shutdown_s=shutdown_s)
+        lab.run("node2", "sh", "-ec", f"virsh create /dev/stdin <<'END'\n{definition}END")
+    until(lambda: all(lines(lab, "node2", name) for name in guests), 60, "the guests to count")
+    before = len(lines(lab, "node2", "slow"))
+    lab.run("node2", "virsh", "shutdown", "deaf")
+    lab.run("node2", "virsh", "shutdown", "slow")
+    until(lambda: vms.endings(lab.plan, node, "slow") == [True], 60, "the slow guest to shut down")
+    assert len(lines(lab, "node2", "slow")) > before + 2_000_000 // PERIOD_US
+    lab.run("node2", "virsh", "destroy", "deaf")
+    lab.run("node2", "systemctl", "restart", "libvirt-guests", timeout_s=60)
+    assert lab.run("node2", "virsh", "-q", "list", "--name").split() == []
+    assert [vms.endings(lab.plan, node, name) for name in ("quick", "vm2", "deaf")] == [[True], [True], [False]]
+    lab.run("node2", "virsh", "start", "vm2")
 
 
 @pytest.mark.timeout(300)

@@ -1,4 +1,12 @@
     .code16
+    .set PM_STATUS, 0x600
+    .set PM_ENABLE, 0x602
+    .set PM_CONTROL, 0x604
+    .set FW_CFG_SELECT, 0x510
+    .set FW_CFG_DATA, 0x511
+    # In memory: how often the guest still counts once the power button is pressed, and an entry of fw_cfg's directory.
+    .set COUNTS_LEFT, 0x500
+    .set ENTRY, 0x540
 start:
     cli
     cld
@@ -54,6 +62,7 @@ program:
     incl %edi
     loop program
 counting:
+    call power_button
     xorl %ebx, %ebx
 again:
     sti
@@ -61,20 +70,16 @@ again:
     cli
     incl %ebx
     movl %ebx, %esi
-    movw $8, %cx
-digit:
-    roll $4, %esi
-    movl %esi, %eax
-    andb $15, %al
-    cmpb $10, %al
-    jb decimal
-    addb $39, %al
-decimal:
-    addb $48, %al
-    call put
-    loop digit
-    movb $10, %al
-    call put
+    call line
+    # The button's bit stays set once it was pressed. Without ACPI, all bits are set.
+    movw $PM_STATUS, %dx
+    inw %dx, %ax
+    andw $0x8100, %ax
+    cmpw $0x100, %ax
+    jne working
+    decl COUNTS_LEFT
+    js power_off
+working:
     testb $15, %bl
     jnz again
     # The first IDE disk, if there is one: sector 0 is read, and gets the next number, as does the sector of that number.
@@ -143,6 +148,89 @@ ready:
     jnz ready
     movw $0x1f0, %dx
     ret
+power_off:
+    xorl %esi, %esi
+    call line
+    movw $PM_CONTROL, %dx
+    movw $0x2000, %ax
+    outw %ax, %dx
+off:
+    hlt
+    jmp off
+    # Read the duration of a shutdown from the fw_cfg file below opt/, if there is one, and enable the power button.
+power_button:
+    xorl %ebx, %ebx
+    movw %bx, %es
+    movw $FW_CFG_SELECT, %dx
+    movw $0x19, %ax
+    outw %ax, %dx
+    movw $FW_CFG_DATA, %dx
+    movw $4, %cx
+directory_size:
+    inb %dx, %al
+    loop directory_size
+next_file:
+    movw $ENTRY, %di
+    movw $64, %cx
+    rep insb
+    cmpb $0, ENTRY + 8
+    je enable
+    cmpl $0x2f74706f, ENTRY + 8
+    jne next_file
+    movw ENTRY + 4, %ax
+    xchgb %al, %ah
+    movw $FW_CFG_SELECT, %dx
+    outw %ax, %dx
+    movw $FW_CFG_DATA, %dx
+next_digit:
+    xorl %eax, %eax
+    inb %dx, %al
+    testb %al, %al
+    jz enable
+    subb $48, %al
+    cmpb $9, %al
+    ja ignore
+    imull $10, %ebx
+    addl %eax, %ebx
+    jmp next_digit
+enable:
+    imull $20, %ebx
+    movl %ebx, COUNTS_LEFT
+    # The power management registers of the PIIX4 (PCI 00:01.3) get their ports, and are switched on.
+    movl $0x80000b40, %eax
+    movl $PM_STATUS + 1, %ebx
+    call configure
+    movl $0x80000b80, %eax
+    movl $1, %ebx
+    call configure
+    movw $PM_ENABLE, %dx
+    movw $0x100, %ax
+    outw %ax, %dx
+ignore:
+    ret
+    # Write %ebx to the PCI register %eax.
+configure:
+    movw $0xcf8, %dx
+    outl %eax, %dx
+    movw $0xcfc, %dx
+    movl %ebx, %eax
+    outl %eax, %dx
+    ret
+    # Write %esi in hexadecimal, and a newline.
+line:
+    movw $8, %cx
+digit:
+    roll $4, %esi
+    movl %esi, %eax
+    andb $15, %al
+    cmpb $10, %al
+    jb decimal
+    addb $39, %al
+decimal:
+    addb $48, %al
+    call put
+    loop digit
+    movb $10, %al
 put:
     movb %al, %ah
     movw $0x3fd, %dx

@@ -26,6 +26,7 @@ PROGRAMS = {
     "libvirtd": "libvirt-daemon",
     "virsh": "libvirt-clients",
     "qemu-system-x86_64": "libvirt-daemon-driver-qemu qemu-system-x86",
+    "gettext.sh": "gettext-base",  # for libvirt-guests
 }
 """The host's programs that the nodes run, and the Debian packages of each."""
 DISK_PROGRAMS = ("qemu-img", "swtpm", "swtpm_setup")
@@ -35,6 +36,7 @@ WRITES = "/srv/coroctl-lab/writes"
 
 _ROM = "guest.rom"
 _NVRAM = "blank.nvram"
+_GUESTS_SCRIPT = "/usr/lib/libvirt/libvirt-guests.sh"
 _START_S = 60
 
 _UNIT = """\
@@ -52,9 +54,9 @@ KillMode=process
 Delegate=yes
 """
 
-_GUESTS = """\
+_GUESTS = f"""\
 [Unit]
-Description=Stops the VMs of a coroctl lab node when it shuts down, as libvirt-guests does
+Description=libvirt-guests of a coroctl lab node
 # libvirt orders the VMs' scopes before this target: they are not ended before.
 Wants=virt-guest-shutdown.target
 After=libvirtd.service virt-guest-shutdown.target
@@ -62,9 +64,9 @@ After=libvirtd.service virt-guest-shutdown.target
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-ExecStart=/bin/true
-# A guest of the lab does not listen to a power button.
-ExecStop=/bin/sh -c 'for one in $(virsh -q list --name); do virsh -q destroy $one; done'
+ExecStart={_GUESTS_SCRIPT} start
+ExecStop={_GUESTS_SCRIPT} stop
+TimeoutStopSec=0
 """
 
 _LIBVIRTD = """\
@@ -100,8 +102,8 @@ _DOMAIN = """\
   <os>
     <type arch='x86_64' machine='pc'>hvm</type>
     {firmware}
-  </os>
-  <features>{features}<apic/></features>
+  </os>{shutdown}
+  <features><acpi/><apic/></features>
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <controller type='usb' model='none'/>
@@ -112,6 +114,8 @@ _DOMAIN = """\
   </devices>
 </domain>
 """
+_SHUTDOWN = """
+  <sysinfo type='fwcfg'><entry name='{file}'>{seconds}</entry></sysinfo>"""
 _DISK = """
     <disk type='file' device='disk'>
       <driver name='qemu' type='qcow2'/>
@@ -145,15 +149,21 @@ def has_tpm(plan: Plan, name: str) -> bool:
     return plan.disks and names(plan.machines).index(name) % 4 == 0
 
 
-def xml(name: str, *, disk: bool = False, tpm: bool = False) -> str:
-    """Return the definition of a VM, which is the same for any node. With `tpm` it has NVRAM, too."""
+def xml(name: str, *, disk: bool = False, tpm: bool = False, shutdown_s: int | None = 0) -> str:
+    """Return the definition of a VM, which is the same for any node. With `tpm` it has NVRAM, too.
+
+    The guest takes `shutdown_s` to shut down. With None, it ignores the power button.
+    """
+    shutdown = _SHUTDOWN.format(
+        file=guest_firmware.SHUTDOWN_FILE, seconds="never" if shutdown_s is None else shutdown_s
+    )
     rom = f"<loader type='rom'>{SHARED}/{_ROM}</loader>"
     flash = f"<loader readonly='yes' type='pflash'>{SHARED}/{_ROM}</loader><nvram template='{SHARED}/{_NVRAM}'/>"
     return _DOMAIN.format(
         name=name,
         uuid=uuid.uuid5(uuid.NAMESPACE_DNS, name),
         firmware=flash if tpm else rom,
-        features="<acpi/>" if disk or tpm else "",  # for hot plugging, and libvirt requires it for NVRAM
+        shutdown="" if shutdown_s == 0 else shutdown,
         devices=(_DISK.format(image=f"{SHARED}/{name}.qcow2") if disk else "") + (_TPM if tpm else ""),
         writes=WRITES,
     )
@@ -166,6 +176,12 @@ def folder(plan: Plan) -> Path:
 def writes(plan: Plan, on: NodePlan) -> Path:
     """Return the folder to which the VMs on a node write: one file per VM, with the VM's name."""
     return folder(plan) / on.name
+
+
+def endings(plan: Plan, on: NodePlan, name: str) -> list[bool]:
+    """Return for each boot of a VM on a node whether the guest shut down there, rather than being killed or moved."""
+    file = writes(plan, on) / name
+    return guest_firmware.endings(file.read_bytes()) if file.exists() else []
 
 
 def prepare(plan: Plan) -> None:
@@ -194,6 +210,7 @@ def files() -> dict[str, str]:
     return {
         "etc/libvirt/libvirtd.conf": _LIBVIRTD,
         "etc/libvirt/qemu.conf": _QEMU,
+        "etc/default/libvirt-guests": "ON_BOOT=ignore\nON_SHUTDOWN=shutdown\n",
         "etc/systemd/system/libvirtd.service": _UNIT,
         "etc/systemd/system/libvirt-guests.service": _GUESTS,
         "etc/systemd/system/virt-guest-shutdown.target": "[Unit]\nDescription=Shutdown of a node's VMs\n",

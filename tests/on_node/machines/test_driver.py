@@ -127,7 +127,9 @@ async def test_a_paused_guest_is_silent_and_goes_on_where_it_was() -> None:
 
 
 async def test_a_machine_that_does_not_hear_is_stopped_all_the_same() -> None:
-    """The guest has no ACPI: it is asked, and then ended."""
+    """The guest ignores the power button: it is asked, and then ended."""
+    subprocess.run(["virsh", "destroy", NAME], check=False)
+    subprocess.run(["virsh", "define", "/dev/stdin"], input=xml(NAME, shutdown_s=None), text=True, check=True)
     async with running() as node:
         await node.hypervisor.stop(NAME, grace_s=0.3)
         must_hold(NAME not in {one.name for one in qemu_processes.running()}, "a stopped VM still runs")

@@ -66,12 +66,7 @@ class Vm(NamedTuple):
         self.vm_cluster.cluster.checker.wait_running(self.name, to)
 
     def move_cold(self, to: str) -> None:
-        """The lab's guest ignores the power button: the operator does not wait a minute for it."""
-        source, lab = self.node(), self.vm_cluster.lab
-        lab.run(source, "systemd-run", "-q", "coroctl", "vm", "move", self.name, to, "--cold", "--yes")
-        until(lambda: self.vm_cluster.picture()[self.name]["moving_to"], 60, "the move to be asked for")
-        lab.run(source, "virsh", "destroy", self.name)
-        self.vm_cluster.cluster.checker.wait_running(self.name, to)
+        self.move(to, "--cold")
 
     def disks(self) -> dict[str, str]:
         """Target -> name of the image in the shared folder."""
