@@ -106,6 +106,7 @@ class ListenerConf(NamedTuple):
     migration_uri: str | None
     """None: VMs are moved by stopping and starting them."""
     migration_s: int
+    vm_stop_s: int
     port: int
     keyfile: str
     lock_dir: str

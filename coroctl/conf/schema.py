@@ -314,6 +314,7 @@ SECTIONS: dict[str, dict[str, Key]] = {
         "watchdog_s": _number(1, 3600, 10, "s").when(Applies.RESTART),
         "migration_uri": Key(Type.LIBVIRT).when(Applies.NEXT_MOVE),
         "migration_s": _number(1, 86_400, 600, "s").when(Applies.NEXT_MOVE),
+        "vm_stop_s": _number(1, 3600, 60, "s").when(Applies.AT_ONCE),
         "on_clean_stop": _choice("keep", "recover").when(Applies.AT_ONCE),
         "port": _number(1, 65535, 5420).when(Applies.RESTART),
         "keyfile": _path(KEY_FILE).when(Applies.RESTART),

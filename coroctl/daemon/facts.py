@@ -102,6 +102,7 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         replicas=daemon.peer_network.transport.replicas,
         shared_disk=is_told_of_a_disk(cluster, daemon.ready.node, view, daemon.peer_network.transport.shared_disks),
         vms=daemon.vm_service.core_loop.summary_json(),
+        vm_stop_s=cluster.listener.vm_stop_s,
         started=daemon.started,
         program=__version__,
         past=daemon.recent_history,

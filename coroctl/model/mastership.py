@@ -51,6 +51,7 @@ class FailoverSettings(NamedTuple):
     """Whether the service mounts a block device. A witness has this from the hosts."""
     recover_stopped: bool = False
     service_start_ms: int = 30_000
+    vm_stop_ms: int = 60_000
 
 
 class VirtualIp(NamedTuple):

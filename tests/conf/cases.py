@@ -232,6 +232,7 @@ OURS = [
     _error("migration_uri beyond ASCII", with_keys("corolistener", "migration_uri: qemu+ssh://\u202e%s/system"), "value", 37, "printable ASCII"),
     _error("migration_uri too long", with_keys("corolistener", "migration_uri: qemu+ssh://%s/system?" + "x" * 240), "value", 37, "at most 255"),
     _warning("migration_uri in the clear", with_keys("corolistener", "migration_uri: qemu+tcp://%s/system"), "migration", 37, "qemu+tls://%s/system"),
+    _error("vm_stop_s zero", with_keys("corolistener", "vm_stop_s: 0"), "value", 37, "1 to 3600 s"),
     _error("migration_s zero", with_keys("corolistener", "migration_s: 0"), "value", 37, "1 to 86400 s"),
     _error("port of corosync", with_keys("corolistener", "port: 5405"), "port-taken", 37, "corosync's own"),
     _error("secret of ours in the file", with_keys("corolistener", "ipmi_password: x"), "secret-of-ours", 37, "fence_conf"),

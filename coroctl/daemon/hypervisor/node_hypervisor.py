@@ -29,7 +29,7 @@ from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
 from coroctl.decision.vms.actions import Command, VmCommand
 from coroctl.decision.vms.events import DomainRead, Event
-from coroctl.decision.vms.types import STOP_GRACE_S, Domain, ManagedVm, Notice, Seen
+from coroctl.decision.vms.types import Domain, ManagedVm, Notice, Seen
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -89,13 +89,17 @@ def _in_vain(error: HypervisorUnknown) -> str:
 
 
 class NodeHypervisor:
-    """The hypervisor of one daemon, on its event loop. `route` returns the way to another node's hypervisor."""
+    """The hypervisor of one daemon, on its event loop.
+
+    `route` returns the way to another node's hypervisor, and `stop_s` the time that a guest gets to shut down.
+    """
 
     def __init__(
         self,
         post_event: Callable[[Event], None],
         note: Note,
         route: Callable[[NodeId], Awaitable[Route]],
+        stop_s: Callable[[], float],
         folder: Path,
         driver: Callable[..., Libvirt] = Libvirt,
     ) -> None:
@@ -103,6 +107,7 @@ class NodeHypervisor:
         self._note = note
         self._driver = driver(self._heard)
         self._route = route
+        self._stop_s = stop_s
         self._store = DefinitionStore(self._driver, folder, note)
         self._watch = VmWatch(self._driver, self._store, self._tell)
         self._told: tuple[events.Hypervisor | events.HypervisorGone | None, tuple[Notice, ...]] = None, ()
@@ -278,7 +283,7 @@ class NodeHypervisor:
 
     async def _stop(self, name: str) -> None:
         await self._store.make_persistent(name)
-        await self._driver.stop(name, STOP_GRACE_S)
+        await self._driver.stop(name, self._stop_s())
         if await self._settled(name) is not State.OFF:
             raise HypervisorError(f"stop {name}: a start of it was under way, and has succeeded")
 

@@ -73,7 +73,7 @@ class VmService:
         self._storage = StorageThread(folder, post)
         ports = PortCalls(post_event, lambda node, since: self.core_loop.may_close(node, since))
         self._fencing = NodeFencing(self._fence_conf, post, lambda: self.core_loop.may_feed(), reporter.note, ports)
-        self._hypervisor = NodeHypervisor(post, reporter.note, self._route, folder)
+        self._hypervisor = NodeHypervisor(post, reporter.note, self._route, self._vm_stop_s, folder)
         adapters = VmAdapters(self._storage, pull, reporter, self._hypervisor, self._fencing)
         self.core_loop = VmCoreLoop(node, adapters, post_event)
 
@@ -112,6 +112,9 @@ class VmService:
         cluster = self._loaded().cluster
         names = {node.nodeid: node.name for node in cluster.nodes if node.nodeid is not None}
         return cluster.listener.fence_conf, names
+
+    def _vm_stop_s(self) -> int:
+        return self._loaded().cluster.listener.vm_stop_s
 
     async def _route(self, node: NodeId) -> Route:
         """Return the way to a node's hypervisor. Raises HypervisorError if the file has none."""

@@ -24,7 +24,7 @@ from coroctl.decision.vms.master import other_copies
 from coroctl.decision.vms.master.requests import CLOSED, misfit
 from coroctl.decision.vms.node.live_migration import may_be_live
 from coroctl.decision.vms.node.strays import MISSING
-from coroctl.decision.vms.types import BY_ITSELF, STOP_GRACE_S, ManagedVm, Seen, Wanted
+from coroctl.decision.vms.types import BY_ITSELF, ManagedVm, Seen, Wanted
 from coroctl.words import agreeing, listed, plural
 
 if TYPE_CHECKING:
@@ -294,7 +294,7 @@ def _move(subject: Subject) -> Iterator[Effect]:
         yield Effect("recovery", f"if that fails, it stays on {subject.label(vm.node)}: --cold stops and starts it")
     elif _runs(vm):
         text = f"{name} ({vm.memory_mib} MiB) is shut down on {subject.label(vm.node)}"
-        grace = f"forced off after {STOP_GRACE_S:g} s"
+        grace = f"forced off after {subject.facts.vm_stop_s} s"
         yield Effect("machine", f"{text} ({grace}), and then {starts}: it is down meanwhile")
     elif vm.seen is Seen.PAUSED:
         text = f"{name} is paused, and cannot shut down: it is forced off on {subject.label(vm.node)}"

@@ -60,6 +60,8 @@ class DaemonFacts(NamedTuple):
     """On a witness: whether an online host reports that its service mounts a block device."""
     vms: Mapping[str, Any] | None = None
     """A summary of the VMs; None if this node has nothing to do with VMs."""
+    vm_stop_s: int = 60
+    """The time that a guest gets to shut down."""
     started: float = 0.0
     """Wall clock, seconds since 1970."""
     program: str = ""

@@ -252,6 +252,7 @@ def _settings(state: State, facts: DaemonFacts) -> FailoverSettings:
         takeover_waits=settings.takeover_waits,
         shared_disk=state.environment.shared_disk or facts.shared_disk,
         recover_stopped=settings.recover_stopped,
+        vm_stop_ms=facts.vm_stop_s * 1000,
     )
 
 

@@ -18,9 +18,6 @@ INCARNATION_STEP = 1 << 32
 operation that its former incarnation announced but did not store is never confused with a new one."""
 UNKNOWN_COUNT = -1
 
-STOP_GRACE_S = 60.0
-"""Time that a guest has to end, until it is switched off."""
-
 
 class Position(NamedTuple):
     """The place of an operation in the order of all operations ever made. epoch: the term of the lease (L17)."""

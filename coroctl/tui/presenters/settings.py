@@ -56,6 +56,7 @@ MEANINGS: Final = {
     "single_copy_after_s": "wait for the only standby",
     "migration_uri": "URI for live migration of VMs",
     "migration_s": "timeout of a live migration",
+    "vm_stop_s": "time for a guest to shut down",
     "on_clean_stop": "fate of VMs after a shutdown",
     "manager_conf": "VMmanager's configuration file",
     "lock_dir": "VMmanager's lock directory",

@@ -78,7 +78,7 @@ async def test_a_migration_that_ends_late_does_not_pause_a_resumed_vm(
     """The node had lost quorum for a moment. Nobody would resume the VM again."""
     monkeypatch.setattr(node_hypervisor, "AGAIN_S", 0.001)
     libvirtd, ends = CutOff(), asyncio.Queue[Event]()
-    runner = NodeHypervisor(ends.put_nowait, unheard, route, tmp_path, lambda _: cast("Libvirt", libvirtd))
+    runner = NodeHypervisor(ends.put_nowait, unheard, route, lambda: 60, tmp_path, lambda _: cast("Libvirt", libvirtd))
     async with asyncio.timeout(100):
         runner.give(Command(1, VmCommand.MIGRATE, VM))
         await libvirtd.migrates.wait()

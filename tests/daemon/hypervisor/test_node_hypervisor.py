@@ -45,6 +45,7 @@ class Received:
 
     folder: Path
     """The daemon's state directory."""
+    stop_s = 60.0
 
     def __init__(self) -> None:
         self.events: list[Event] = []
@@ -86,7 +87,8 @@ async def connected(
     received = Received()
     with TemporaryDirectory() as folder:
         received.folder = Path(folder)
-        side = NodeHypervisor(received.tell, received.note, route, received.folder, partial(Libvirt, uri=URI))
+        driver = partial(Libvirt, uri=URI)
+        side = NodeHypervisor(received.tell, received.note, route, lambda: received.stop_s, received.folder, driver)
         try:
             yield side, received
         finally:

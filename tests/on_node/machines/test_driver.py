@@ -223,7 +223,7 @@ async def there(_: NodeId) -> Route:
 async def ordered(node: Node, command: VmCommand, timeout_s: float = 30) -> events.Event:
     """How the estate's order about vm1 ends."""
     ends: asyncio.Queue[events.Event] = asyncio.Queue()
-    orders = NodeHypervisor(ends.put_nowait, unheard, there, STATE, lambda _: node.hypervisor)
+    orders = NodeHypervisor(ends.put_nowait, unheard, there, lambda: 60, STATE, lambda _: node.hypervisor)
     try:
         definition = await node.hypervisor.xml(NAME) if command is VmCommand.MIGRATE else xml(NAME)
         orders.give(Command(7, command, ManagedVm(NAME, UUID, definition, NodeId(1), to=NodeId(2))))
@@ -340,7 +340,7 @@ async def test_a_pause_does_not_wait_for_a_migration(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(libvirt_driver, "ABORT_S", abort_s)
     async with grown() as node:
         ends: asyncio.Queue[events.Event] = asyncio.Queue()
-        orders = NodeHypervisor(ends.put_nowait, unheard, there, STATE, lambda _: node.hypervisor)
+        orders = NodeHypervisor(ends.put_nowait, unheard, there, lambda: 60, STATE, lambda _: node.hypervisor)
         vm = ManagedVm(NAME, UUID, await node.hypervisor.xml(NAME), NodeId(1), to=NodeId(2))
         orders.give(Command(7, VmCommand.MIGRATE, vm))
         await begun()
