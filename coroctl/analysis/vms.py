@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Annotated, NamedTuple
 
 from coroctl.catalogue.reasons import STORED_NAMES
-from coroctl.model import NodeId
+from coroctl.model import NodeId, VmNotice
 
 
 class LastMove(NamedTuple):
@@ -77,3 +77,4 @@ class VmList(NamedTuple):
     position: str = ""
     migrates: bool = False
     """Whether live migration is set up."""
+    notices: tuple[VmNotice, ...] = ()

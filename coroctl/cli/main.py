@@ -53,7 +53,7 @@ GROUPS = {
         "priority": "",
         "drill": "test standbys by switching over to them, and back",
         "conf": "change settings (set, apply); check or restore a file",
-        "vm": "adopt, forget or move a VM",
+        "vm": "adopt, stop, start, move or forget a VM",
         "node": "add or remove a node",
     },
     "In an emergency (these can lose data)": {

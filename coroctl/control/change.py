@@ -20,6 +20,7 @@ from coroctl.control.handover import NOBODY_SERVES
 from coroctl.control.operations import OperationRequest, check_force, command_line
 from coroctl.control.preflight import APPLIED, FORECAST, FORECAST_S, PreflightResult, from_json
 from coroctl.control.reason import with_warning
+from coroctl.control.vm_power_progress import VmPowerProgress
 from coroctl.control.vm_progress import VmProgress
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
@@ -34,7 +35,7 @@ EXIT_REFUSED = 4
 """The exit code of a command that has changed nothing."""
 EXIT_UNKNOWN = 5
 COPIED_S = 900.0
-"""How long a live migration is followed while the VM is still being copied."""
+"""How much longer a change of VMs is followed while it makes progress, as a live migration does."""
 LOOK_AGAIN_S = 0.5
 ANSWER_S = 5.0
 """How long a completed switchover waits for the service's first answer, in order to show the downtime."""
@@ -183,11 +184,7 @@ def follow(
     begin, is_told = daemon.now(), False
     held: list[Step] = []  # Until the change is accepted, what happens may be a failover or another change.
     tell: Callable[[Step], object] = held.append
-    progress = (
-        VmProgress(operation, daemon.names(), daemon.vms())
-        if operation.action in ABOUT_VMS
-        else ConfigProgress(operation, preflight)
-    )
+    progress = _progress_of(daemon, operation, preflight)
 
     def news(wait_s: float, answer: int | None = None) -> list[str]:
         daemon.wait(wait_s, answer)
@@ -218,6 +215,15 @@ def follow(
     if missing and (why := progress.failure()):
         report = report._replace(verdict=progress.failed, why=why, missing="")
     return with_way_back(report, operation, preflight)
+
+
+def _progress_of(
+    daemon: Daemon, operation: OperationRequest, preflight: PreflightResult
+) -> ConfigProgress | VmProgress:
+    if operation.action not in ABOUT_VMS:
+        return ConfigProgress(operation, preflight)
+    kind = VmPowerProgress if operation.action in (ChangeKind.VM_STOP, ChangeKind.VM_START) else VmProgress
+    return kind(operation, daemon.names(), daemon.vms(), preflight.vm_stop_s)
 
 
 def with_way_back(report: Report, operation: OperationRequest, preflight: PreflightResult) -> Report:
@@ -304,18 +310,19 @@ def _settle(progress: ConfigProgress | VmProgress, look: Callable[[float], objec
     begun = now()
     end = begun + progress.settle_s
     missed_at = begun
+    trusted_at = begun + (progress.stale_s if isinstance(progress, VmProgress) else 0)
     while True:
         missing = progress.missing()
         if isinstance(progress, VmProgress):
             if not missing or progress.start_failed():
                 return missing
             if progress.under_way():
-                end = min(now() + progress.settle_s, begun + COPIED_S)
+                end = max(end, min(now() + progress.settle_s, begun + COPIED_S + progress.settle_s))
         elif missing:
             missed_at = now()
             end = max(end, begun + progress.vacancy_s())
         elif not progress.awaits_answer() or now() >= missed_at + ANSWER_S:
             return ""
-        if missing and (progress.failure() or now() >= end):
+        if missing and ((now() >= trusted_at and progress.failure()) or now() >= end):
             return missing
         look(LOOK_AGAIN_S)

@@ -52,10 +52,13 @@ class OperationRequest(NamedTuple):
     reason: str = ""
     seconds: int = 0
     """The duration of a pause."""
+    all_vms: bool = False
+    """``vm stop --all`` or ``vm start --all``; then `vm` is empty."""
 
     def arguments(self) -> dict[str, object]:
         version, digest = self.former
-        given = self._asdict() | {"former": {"version": version, "digest": digest}, "machine": self.vm}
+        renamed = {"former": {"version": version, "digest": digest}, "machine": self.vm, "all": self.all_vms}
+        given = self._asdict() | renamed
         # An earlier release does not know `witness`.
         return {name: given[name] for name in self.action.arguments if name != "witness" or self.witness}
 
@@ -75,6 +78,13 @@ def setting_request(key: str, text: str, *, default: bool) -> OperationRequest:
     return OperationRequest(ChangeKind.SET, NodeId(0), words=(key, value or "--default"), setting=setting)
 
 
+def power_request(action: ChangeKind, name: str | None) -> OperationRequest:
+    """Return the request of ``vm stop`` or ``vm start`` for the VM with that name; None: for all."""
+    if name is None:
+        return OperationRequest(action, NodeId(0), words=("--all",), all_vms=True)
+    return OperationRequest(action, NodeId(0), words=(name,), vm=name)
+
+
 def to_type(operation: OperationRequest, preflight: PreflightResult) -> tuple[str, str]:
     """Return what the operator types to confirm the change, and the word itself: of a node without a name, its id."""
     if operation.former[1]:
@@ -85,7 +95,7 @@ def to_type(operation: OperationRequest, preflight: PreflightResult) -> tuple[st
         return "key", (operation.words or (preflight.name,))[0]
     if operation.vm:
         return "VM's name", operation.vm
-    if preflight.name == ALL_NODES:
+    if operation.all_vms or preflight.name == ALL_NODES:
         return "word", "all"
     return "node's name", str(operation.node) if preflight.name == f"node {operation.node}" else preflight.name
 

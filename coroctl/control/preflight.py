@@ -23,6 +23,8 @@ PAUSED = "pause"
 """This check fails if a change would take the role from a paused master."""
 NO_VMS = "no VMs are managed"
 """The effect on the VMs in a cluster that has none."""
+ALL_MANAGED_VMS = "all VMs"
+"""The name in the preflight of ``vm stop --all`` and ``vm start --all``."""
 FORECAST_S = 3.5
 """How long the daemon lets a preflight wait for its forecast. Clients of all releases give up after 5 s."""
 
@@ -51,6 +53,8 @@ class PreflightResult(NamedTuple):
     """The host that was asked over ssh; empty for this node. It is not sent."""
     downtime_s: float | None = None
     """How long clients are expected to wait in the switchover; None if there is none, or no forecast."""
+    vm_stop_s: int = 60
+    """How long a guest may take to shut down. Earlier releases do not send this, and always allow the default."""
 
     @property
     def lacks_forecast(self) -> bool:

@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     from coroctl.control.operations import OperationRequest
     from coroctl.model import NodeId
 
-SETTLE_S = 90.0
-"""A VM that ignores a shutdown request is switched off after 60 s; the wait must be longer to see the move's end."""
+SETTLE_S = 30.0
+"""The wait is this much longer than a guest may take to shut down, so that it sees what follows a forced stop."""
 NAMED = 9
 """The most parts of a list of VMs."""
 
@@ -24,12 +24,16 @@ NAMED = 9
 class VmProgress:
     """The progress of a change, updated by `take`."""
 
-    settle_s = SETTLE_S
     failed = "withdrawn"
     """The report's verdict if `failure` returns a reason."""
+    stale_s = 0.0
+    """For so long after the answer, a `failure` may still be one from before the request."""
 
-    def __init__(self, operation: OperationRequest, names: Mapping[NodeId, str], before: VmList | None) -> None:
-        """`before`: the VMs before the request; None if the daemon has not reported them."""
+    def __init__(
+        self, operation: OperationRequest, names: Mapping[NodeId, str], before: VmList | None, stop_s: float
+    ) -> None:
+        """`before`: the VMs before the request; None if the daemon has not reported them. `stop_s`: ``vm_stop_s``."""
+        self.settle_s = stop_s + SETTLE_S
         self._operation = operation
         self._names = names
         self._latest = before
@@ -122,7 +126,7 @@ class VmProgress:
         return f"{one.seen} on {self._node(one.node)}, on its way to {to}, live"
 
     def _not_moved(self, one: VmView) -> str:
-        if one.node == self._operation.node and (one.wanted == "off" or _is_up(one)):
+        if one.node == self._operation.node and (one.wanted == "off" or is_up(one)):
             return ""
         if self.start_failed():
             target = self._node(self._operation.node)
@@ -132,9 +136,9 @@ class VmProgress:
     def _not_recovered(self) -> str:
         """List the VMs that do not run elsewhere yet. The last report about the dead node itself is outdated."""
         known = {name: one for name, one in self._vms().items() if name in self._concerned}
-        left = sorted(name for name, one in known.items() if one.node == self._operation.node or not _is_up(one))
+        left = sorted(name for name, one in known.items() if one.node == self._operation.node or not is_up(one))
         return f"not running again yet: {listed(left, NAMED)}" if left else ""
 
 
-def _is_up(one: VmView) -> bool:
+def is_up(one: VmView) -> bool:
     return bool(one.node and one.seen == "running" and one.seen_on == one.node)

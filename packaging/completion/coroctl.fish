@@ -50,7 +50,7 @@ function _shtab_coroctl_using
   test "$_shtab_coroctl_cmdpath" = "$argv"
 end
 
-set -g _shtab_coroctl_commands accept-data-loss accept-single-copy check conf 'conf lint' 'conf diff' 'conf set' 'conf apply' 'conf history' 'conf show' 'conf restore' 'conf adopt' confirm-dead console demo drill events explain fence 'fence test' fetch help init inventory 'inventory status' 'inventory export' keygen lab 'lab up' 'lab down' 'lab status' 'lab kill' 'lab start' 'lab gc' 'lab exec' 'lab shell' 'lab console' 'lab boot-log' 'lab wait' 'lab freeze' 'lab thaw' 'lab kill-process' 'lab power-switch' 'lab cut' 'lab loss' 'lab heal' links log maintenance metrics node 'node add' 'node remove' 'node mark' 'node claim' 'node probe' 'node prove' 'node drilled' ok-to-stop pause postgresql 'postgresql setup' 'postgresql status' 'postgresql rebuild' 'postgresql adopt' 'postgresql confirm-archive' 'postgresql position' 'postgresql check' 'postgresql primary' 'postgresql standby' priority promote report resume serve-alone status suspend vm 'vm adopt' 'vm forget' 'vm move' vms watch what-if why
+set -g _shtab_coroctl_commands accept-data-loss accept-single-copy check conf 'conf lint' 'conf diff' 'conf set' 'conf apply' 'conf history' 'conf show' 'conf restore' 'conf adopt' confirm-dead console demo drill events explain fence 'fence test' fetch help init inventory 'inventory status' 'inventory export' keygen lab 'lab up' 'lab down' 'lab status' 'lab kill' 'lab start' 'lab gc' 'lab exec' 'lab shell' 'lab console' 'lab boot-log' 'lab wait' 'lab freeze' 'lab thaw' 'lab kill-process' 'lab power-switch' 'lab cut' 'lab loss' 'lab heal' links log maintenance metrics node 'node add' 'node remove' 'node mark' 'node claim' 'node probe' 'node prove' 'node drilled' ok-to-stop pause postgresql 'postgresql setup' 'postgresql status' 'postgresql rebuild' 'postgresql adopt' 'postgresql confirm-archive' 'postgresql position' 'postgresql check' 'postgresql primary' 'postgresql standby' priority promote report resume serve-alone status suspend vm 'vm adopt' 'vm forget' 'vm move' 'vm stop' 'vm start' vms watch what-if why
 set -g _shtab_coroctl_opts_with_value --asked-by --cloud-ip --cloud-ip-dev --cloud-mask --cluster --conf --context --device --exec --expect --expect-off --extra-ips --failback --failback-delay-s --failure --fencing --file --for --force --from --from-keepalived --grep --heartbeat --heartbeat-ms --host --hosts --ignore --ihttpd-port --keepalived-instance --keepalived-step --lease --lease-ms --link --listen --login --logs --lose --machines --manager-conf --name --network --networks --node --node-check --node-check-fall --node-check-interval-ms --node-check-passes --node-check-rise --node-check-timeout-ms --nodeid --nodes --notice --one-way --options --output --package --ping-target --port --prio --reason --recipe --run --second-link --seconds --service --service-port --settings --since --single-copy-after-s --standby-service --start-order --step --stop --test --textfile --timeout --token --transport --until --virtual-ip --webhook --who --without --witness -C -n -o
 
 complete -c coroctl -e
@@ -652,7 +652,7 @@ complete -c coroctl -n '_shtab_coroctl_using suspend' -l cluster -x -d 'use the 
 complete -c coroctl -n '_shtab_coroctl_using suspend' -l ssh -d 'on a node: also read the other nodes'
 complete -c coroctl -n '_shtab_coroctl_using suspend' -l timeout -x -d 'wait at most S seconds for the hosts and for Pacemaker'"'"'s forecast (default: 8)'
 complete -c coroctl -n '_shtab_coroctl_using suspend; and test $_shtab_coroctl_npos -eq 0' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d 'name or node ID'
-complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a vm -d 'adopt, forget or move a VM'
+complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a vm -d 'adopt, stop, start, move or forget a VM'
 complete -c coroctl -n '_shtab_coroctl_using vm' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using vm' -l host -x -d 'use the cluster of that host; repeat to name several of its nodes'
 complete -c coroctl -n '_shtab_coroctl_using vm' -l cluster -x -d 'use the cluster of that name in config.toml'
@@ -691,6 +691,28 @@ complete -c coroctl -n '_shtab_coroctl_using vm move' -l steps -d 'with --json: 
 complete -c coroctl -n '_shtab_coroctl_using vm move' -l expect -x -d 'refuse if the state has changed since an earlier --json'
 complete -c coroctl -n '_shtab_coroctl_using vm move' -l asked-by -x -d 'the name to record in the event log'
 complete -c coroctl -n '_shtab_coroctl_using vm move; and test $_shtab_coroctl_npos -eq 1' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d 'the target node: name or node ID'
+complete -c coroctl -n '_shtab_coroctl_using vm; and test $_shtab_coroctl_npos -eq 0' -a stop -d 'shut a VM down, and keep it off'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -l all -d 'stop every managed VM'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -l yes -d 'do not ask for confirmation'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -l force -x -d 'override this failed check (not a safety check); repeatable'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -l dry-run -d 'run the checks and show the effects; change nothing'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -s v -l verbose -d 'also list the checks that pass'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -l json -d 'print one JSON object (see coroctl help json)'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -l steps -d 'with --json: first print each step as a line of JSON'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -l expect -x -d 'refuse if the state has changed since an earlier --json'
+complete -c coroctl -n '_shtab_coroctl_using vm stop' -l asked-by -x -d 'the name to record in the event log'
+complete -c coroctl -n '_shtab_coroctl_using vm; and test $_shtab_coroctl_npos -eq 0' -a start -d 'start a VM, and keep it running'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -l all -d 'start the VMs that vm stop --all has stopped'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -l yes -d 'do not ask for confirmation'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -l force -x -d 'override this failed check (not a safety check); repeatable'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -l dry-run -d 'run the checks and show the effects; change nothing'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -s v -l verbose -d 'also list the checks that pass'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -l json -d 'print one JSON object (see coroctl help json)'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -l steps -d 'with --json: first print each step as a line of JSON'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -l expect -x -d 'refuse if the state has changed since an earlier --json'
+complete -c coroctl -n '_shtab_coroctl_using vm start' -l asked-by -x -d 'the name to record in the event log'
 complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a vms -d 'list the managed VMs with their node and state'
 complete -c coroctl -n '_shtab_coroctl_using vms' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using vms' -l json -d 'machines, recovery, notices and inventory (see coroctl help sockets)'

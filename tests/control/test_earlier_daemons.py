@@ -49,7 +49,7 @@ def test_a_promotion(release):
 
 def test_the_move_of_a_vm(release):
     first, *later = map(checked, recorded(release, "vm move db 2"))
-    progress = VmProgress(OperationRequest(ChangeKind.VM_MOVE, 2, vm="db"), {1: "node1", 2: "node2"}, first)
+    progress = VmProgress(OperationRequest(ChangeKind.VM_MOVE, 2, vm="db"), {1: "node1", 2: "node2"}, first, 60)
     assert progress.missing() == "db does not run on node2 yet: running on node1"
     steps = [line for vms in later for line in progress.take(vms)]
     assert steps[-1] == "db: running on node2"

@@ -162,6 +162,14 @@ class Served:
         elsewhere = self.sim_node.vm_core.search(others, found.domain.uuid)
         return Lookup(DomainRead(0, found.domain, found.xml, found.memory_mib, elsewhere=elsewhere))
 
+    async def find_copies(self, name: str) -> Lookup:
+        known = self.known()
+        assert known is not None
+        if (vm := known.vm_state.replica.inventory.vms.get(name)) is None:
+            return Lookup()
+        others = nodes_to_ask(known.facts, known.vm_state.instance.node, vm.node)
+        return Lookup(elsewhere=self.sim_node.vm_core.search(others, vm.uuid))
+
     def vms(self) -> dict[str, Any]:
         """As clients get it."""
         known = self.known()

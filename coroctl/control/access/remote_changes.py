@@ -124,6 +124,9 @@ def words(operation: OperationRequest, *options: str) -> list[str]:
     if action is ChangeKind.SET:
         arguments = operation.setting.split(" ", 1)
         more += ["--default"] * (len(arguments) == 1)
+    if operation.all_vms:
+        arguments = []
+        more.append("--all")
     if operation.reason:
         more += [f"--reason={operation.reason}"]
     if action is ChangeKind.PAUSE:

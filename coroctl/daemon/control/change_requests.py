@@ -160,6 +160,8 @@ class ChangeRequests:
         draft, fit, vm, prediction = Draft(), NO_FIT, Lookup(), NOT_ASKED
         if edit.verb is ChangeKind.VM_ADOPT:
             vm = await daemon.vms.find(edit.node, edit.text)
+        elif edit.verb is ChangeKind.VM_START:
+            vm = await daemon.vms.find_copies(edit.text)
         elif edit.verb not in KEEP_THE_FILE:
             draft = await daemon.draft(edit._replace(request="asked"), wanted)
         is_tried = edit.verb in OF_SETTINGS and not draft.problem

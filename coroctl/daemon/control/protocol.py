@@ -22,7 +22,7 @@ from coroctl.control.drill.values import FAILURE_CHARS
 from coroctl.control.maintenance import claim
 from coroctl.daemon.event_log.log_query import ArgumentError, LogWanted, flag, log_wanted, whole_number
 from coroctl.decision.lease_types import NOBODY, Identity
-from coroctl.decision.operator_requests import AS_WITNESS, COLD, WITH_PRIORITIES, Edit, Request
+from coroctl.decision.operator_requests import ALL_VMS, AS_WITNESS, COLD, WITH_PRIORITIES, Edit, Request
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 
@@ -242,6 +242,10 @@ def rendered(value: object) -> bytes:
 
 def _edit(call: Call, kind: ChangeKind) -> Edit:
     takes = kind.arguments
+    if "all" in takes and flag(call.arguments, "all"):
+        if call.arguments.get("machine") not in (None, ""):
+            raise ArgumentError("give either machine or all")
+        return Edit(kind, NOBODY, ALL_VMS)
     node = NodeId(whole_number(call.arguments, "node", 1, MOST_U32)) if "node" in takes else NOBODY
     value = whole_number(call.arguments, "value", 0, LARGEST_PRIO) if "value" in takes else 0
     if "seconds" in takes:

@@ -22,8 +22,10 @@ from coroctl.decision.config import closed_ports
 from coroctl.decision.vms import actions, core, events
 from coroctl.decision.vms.facts import concerned, differs, facts_of
 from coroctl.decision.vms.master.other_copies import nodes_to_ask, state_of
+from coroctl.decision.vms.node.dormant import is_dormant
 from coroctl.decision.vms.node.watchdog import may_feed
 from coroctl.decision.vms.replication import serve
+from coroctl.decision.vms.types import Domain, Seen
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 
@@ -41,7 +43,6 @@ if TYPE_CHECKING:
     from coroctl.decision.state import State
     from coroctl.decision.vms.actions import Action
     from coroctl.decision.vms.state import VmState
-    from coroctl.decision.vms.types import Domain, Seen
 
 READ_S = 10.0
 LOOK_S = 3.0
@@ -167,6 +168,15 @@ class VmCoreLoop:
         )
         warnings = tuple((other, text) for other, texts in zip(asked, answers, strict=True) for text in texts)
         return Lookup(found._replace(warnings=warnings, elsewhere=elsewhere))
+
+    async def find_copies(self, name: str) -> Lookup:
+        """Ask the other nodes for a process of a managed VM, if it is dormant (M10 c). Never raises."""
+        known = self.known()
+        vm = known.vm_state.replica.inventory.vms.get(name) if known else None
+        if known is None or vm is None or not is_dormant(vm):
+            return Lookup()
+        others = nodes_to_ask(known.facts, self._node, vm.node)
+        return Lookup(elsewhere=await self._search(others, Domain(vm.name, vm.uuid, Seen.OFF)))
 
     async def _search(self, nodes: tuple[NodeId, ...], domain: Domain) -> tuple[tuple[NodeId, Seen], ...]:
         """Return the state of a VM's UUID on each of these nodes, within LOOK_S. Never raises."""

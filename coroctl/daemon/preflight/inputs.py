@@ -6,8 +6,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.analysis import takeover
 from coroctl.changes import ChangeKind, Check
+from coroctl.control.preflight import ALL_MANAGED_VMS
 from coroctl.daemon.preflight.observed import reason_of
 from coroctl.daemon.status.facts import NO_SYSTEMD, DaemonFacts
+from coroctl.decision.operator_requests import ALL_VMS
 from coroctl.decision.vms.inventory import EMPTY, Inventory
 from coroctl.model import NodeId, label
 
@@ -23,6 +25,7 @@ if TYPE_CHECKING:
     from coroctl.decision.state import StepContext
     from coroctl.decision.vms.events import DomainRead
     from coroctl.decision.vms.facts import Facts as VmFacts
+    from coroctl.decision.vms.master.other_copies import States
     from coroctl.decision.vms.state import VmState
     from coroctl.decision.vms.types import ManagedVm
 
@@ -35,6 +38,8 @@ class Known(NamedTuple):
 class Lookup(NamedTuple):
     found: DomainRead | None = None
     why: str = ""
+    elsewhere: States | None = None
+    """What the other nodes have of a dormant VM that is to be started; None if they were not asked."""
 
 
 class Prediction(NamedTuple):
@@ -184,7 +189,7 @@ class Subject(NamedTuple):
             case ChangeKind.APPLY:
                 return "the file"
             case kind if "machine" in kind.arguments:
-                return edit.text
+                return ALL_MANAGED_VMS if self.is_for_all_vms else edit.text
             case _:
                 return self.label(self.node)
 
@@ -223,4 +228,8 @@ class Subject(NamedTuple):
 
     @property
     def vm(self) -> ManagedVm | None:
-        return self.inventory.vms.get(self.name)
+        return self.inventory.vms.get(self.plan.edit.text)
+
+    @property
+    def is_for_all_vms(self) -> bool:
+        return "all" in self.plan.verb.arguments and self.plan.edit.value == ALL_VMS

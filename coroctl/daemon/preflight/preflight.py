@@ -21,6 +21,7 @@ from coroctl.daemon.preflight import (
     replica_checks,
     setting_checks,
     vm_checks,
+    vm_power_checks,
     votes,
 )
 from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, RoleMove, Subject
@@ -41,6 +42,7 @@ WHOLE = frozenset({ChangeKind.RESTORE, ChangeKind.ADOPT, ChangeKind.APPLY})
 SHOWN = 5
 VERBS = {
     **vm_checks.VERBS,
+    **vm_power_checks.VERBS,
     **pause_checks.VERBS,
     ChangeKind.ACCEPT_DATA_LOSS: ((*checks.HOLDER, replica_checks.awaited), replica_checks.loss_effects),
     ChangeKind.SINGLE_COPY: ((*checks.SAFETY, replica_checks.single_copy), replica_checks.single_copy_effects),
@@ -82,12 +84,17 @@ def run_checks(
         loses=forecast.loses,
         gains=forecast.gains,
         delay_s=forecast.delay_s,
-        interrupts=forecast.loses is not None or _is_open(subject) or vm_checks.stops_vm(subject),
+        interrupts=forecast.loses is not None or _is_open(subject) or _stops_vm(subject),
         risks_quorum=votes.quorum_at_risk(subject),
         difference=looked_up.draft.lines if plan.verb in WHOLE and not setting_checks.is_same_file(subject) else (),
         removes_this_node=plan.after.member(ctx.instance.node) is None,
         downtime_s=_downtime_s(subject),
+        vm_stop_s=subject.facts.vm_stop_s,
     )
+
+
+def _stops_vm(subject: Subject) -> bool:
+    return vm_checks.stops_vm(subject) or vm_power_checks.interrupts(subject)
 
 
 def _role_move(ctx: StepContext, plan: Plan, looked_up: LookedUp) -> RoleMove:
@@ -121,6 +128,8 @@ def _nothing(subject: Subject) -> str:
             return f"{name} already commits without its standby"
         case ChangeKind.PAUSE_END:
             return pause_checks.nothing(subject)
+        case ChangeKind.VM_STOP | ChangeKind.VM_START:
+            return vm_power_checks.nothing(subject)
         case ChangeKind.ADOPT if checks.adopted(subject):
             return f"{name} has that file already"
         case ChangeKind.PROMOTE if master_of(ctx) == plan.node == ctx.files.settings.preferred():

@@ -6,6 +6,7 @@ last word: where this node does not know the inventory, it only warns.
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
@@ -15,20 +16,31 @@ from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.control.preflight import NO_VMS
 from coroctl.daemon.preflight.checks import NO_MASTER, Finder, quorate_here, safe, view, way_to_empty
 from coroctl.daemon.preflight.observed import master_of, surveyed_holder
-from coroctl.daemon.status.vms import notices, waits
+from coroctl.daemon.preflight.vm_knowledge import (
+    is_sure,
+    is_suspended,
+    lacks_something,
+    may_run,
+    runs,
+    status_of,
+    warnings_about,
+    was_migrated_away,
+)
+from coroctl.daemon.status.vms import waits
 from coroctl.decision.lease.former_holders import waited_for
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import COLD
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.master import other_copies
-from coroctl.decision.vms.master.requests import CLOSED, misfit
-from coroctl.decision.vms.node.live_migration import may_be_live
-from coroctl.decision.vms.node.strays import MISSING
-from coroctl.decision.vms.types import BY_ITSELF, ManagedVm, Seen, Wanted
+from coroctl.decision.vms.master.forgetting import is_defined_on_owner
+from coroctl.decision.vms.master.requests import CLOSED, immovable, misfit
+from coroctl.decision.vms.node.live_migration import may_be_live, under_way
+from coroctl.decision.vms.types import BY_ITSELF, LACKS, NOTHING, ManagedVm, Seen, Wanted
 from coroctl.words import agreeing, listed, plural
 
 if TYPE_CHECKING:
     from coroctl.daemon.preflight.inputs import Subject
+    from coroctl.model import NodeId
 
 SHOWN = 9
 """The most parts of a list of VMs."""
@@ -41,9 +53,7 @@ def beside(subject: Subject) -> str:
         case _ if not vms:
             return NO_VMS
         case ChangeKind.SUSPEND:
-            running = sum(_runs(vm) for vm in owned)
-            text = _count(running, "runs there, and is paused", "run there, and are paused")
-            return f"{text} until the node is resumed" if running else "none runs there"
+            return "; ".join(_suspension(subject)) or "none runs there"
         case ChangeKind.RESUME:
             paused = sum(one.seen is Seen.PAUSED for one in owned)
             return _count(
@@ -56,9 +66,32 @@ def beside(subject: Subject) -> str:
             return _count(len(vms), "is not affected", "are not affected")
 
 
+def _suspension(subject: Subject) -> Iterator[str]:
+    """Describe each group of VMs that a suspension of the node would disturb."""
+    active = [vm for vm in subject.inventory.owned(subject.node) if may_run(vm)]
+    if running := sum(map(runs, active)):
+        yield f"{_count(running, 'runs there, and is paused', 'run there, and are paused')} until the node is resumed"
+    if unknown := len(active) - running:
+        text = _count(unknown, "may be running there, and is then paused", "may be running there, and are then paused")
+        yield f"{text} until the node is resumed"
+    if incoming := _incoming(subject):
+        text = _count(len(incoming), "is on its way there", "are on their way there")
+        yield f"{text}, and may be powered off and started on another node: {listed(incoming, SHOWN)}"
+
+
+def _incoming(subject: Subject) -> list[str]:
+    """Return the VMs that move to the node with a guest. A suspended node takes none, not even one that has arrived."""
+    moving = (vm for vm in subject.inventory.vms.values() if vm.to == subject.node and vm.node != subject.node)
+    return sorted(vm.name for vm in moving if vm.wanted is Wanted.RUNNING or under_way(vm) or vm.seen is Seen.LEFT)
+
+
 def paused(subject: Subject) -> Iterator[Check]:
     """Warn of VMs that stand still while their node is suspended. A maintenance must not pause any."""
-    if subject.plan.verb is ChangeKind.SUSPEND and any(map(_runs, subject.inventory.owned(subject.node))):
+    if subject.plan.verb is not ChangeKind.SUSPEND or not any(_suspension(subject)):
+        return
+    if _incoming(subject):  # A pause ends with the suspension, but a guest that is powered off has lost its memory.
+        yield Check("machines", Verdict.FAIL, f"{beside(subject)}; wait until the move has ended")
+    else:
         in_maintenance = subject.known is not None and subject.known.facts.is_closed(subject.node)
         yield Check("machines", Verdict.FAIL if in_maintenance else Verdict.WARN, beside(subject))
 
@@ -68,14 +101,21 @@ def nothing(subject: Subject) -> str:
     match subject.plan.verb:
         case ChangeKind.VM_MOVE if vm is not None and vm.node == subject.node and not vm.to:
             return f"{name} is on {subject.label(subject.node)} already"
-        case ChangeKind.CONFIRM_DEAD if _is_sure(subject) and not owned and not _is_awaited(subject):
+        case ChangeKind.CONFIRM_DEAD if is_sure(subject) and not owned and not _is_awaited(subject):
             return f"no managed VM belongs to {name}" if subject.inventory.vms else f"nothing waits for {name}"
     return ""
 
 
 def stops_vm(subject: Subject) -> bool:
-    """Return True if a running VM is shut down, and started on another node."""
-    return subject.plan.verb is ChangeKind.VM_MOVE and _runs(subject.vm) and not _moves_live(subject)
+    """Return True if a VM that may be running is shut down or powered off, and started on another node."""
+    vm = subject.vm
+    if subject.plan.verb is ChangeKind.SUSPEND:
+        return bool(_incoming(subject))
+    if subject.plan.verb is not ChangeKind.VM_MOVE:
+        return False
+    if vm is None:
+        return not is_sure(subject)
+    return (may_run(vm) or (vm.node != NOBODY and vm.seen is Seen.PAUSED)) and not _moves_live(subject)
 
 
 # Checks
@@ -96,7 +136,7 @@ def _inventory(subject: Subject) -> Iterator[Check]:
         return
     if not any(member.replica for member in subject.ctx.files.settings.members):
         yield safe("inventory", "", "no node has `replication: on`, so there is nowhere to keep an inventory")
-    elif _is_sure(subject) or (subject.known is not None and subject.plan.verb is ChangeKind.VM_ADOPT):
+    elif is_sure(subject) or (subject.known is not None and subject.plan.verb is ChangeKind.VM_ADOPT):
         # The first adoption begins the inventory, and so needs none.
         yield Check("inventory", Verdict.PASS, "this node's inventory is up to date", safety=True)
     elif subject.known is not None and subject.known.facts.is_master:
@@ -107,11 +147,11 @@ def _inventory(subject: Subject) -> Iterator[Check]:
         yield Check("inventory", Verdict.WARN, text, safety=True)
 
 
-def _managed(subject: Subject) -> Iterator[Check]:
+def managed(subject: Subject) -> Iterator[Check]:
     vm = subject.vm
     if vm is not None:
         yield safe("managed", f"{subject.name} is managed, {_where(subject, vm)}", "")
-    elif _is_sure(subject):
+    elif is_sure(subject):
         yield safe("managed", "", f"no VM named {subject.name} is managed")
     else:
         yield Check("managed", Verdict.WARN, f"{subject.name} is not known here", safety=True)
@@ -127,7 +167,10 @@ def _adoptable(subject: Subject) -> Iterator[Check]:
             yield Check("portable", Verdict.WARN, f"{subject.name} on {subject.label(node)}: {warning}")
     else:
         yield Check("found", Verdict.FAIL, f"{subject.name} on {where}: {subject.looked_up.vm.why}")
-    if vm is None:
+    if found is not None and (former := other_copies.other_name(subject.inventory, found.domain)):
+        forget = f"coroctl vm forget {shlex.quote(former)}"
+        yield safe("managed", "", f"its UUID is already managed as {former}; to keep the new name, first run {forget}")
+    elif vm is None:
         yield safe("managed", "no VM of that name is managed", "")
     elif vm.node not in (subject.node, NOBODY) or (found is not None and found.domain.uuid != vm.uuid):
         text = f"another VM of that name is managed, {_where(subject, vm)}"
@@ -143,12 +186,10 @@ def _copies(subject: Subject) -> Iterator[Check]:
         return
     name = subject.name
     copies = other_copies.from_answers(subject.known.facts, subject.node, found)
-    unknown = (
-        f"{name} may be running on {', '.join(map(subject.label, copies.silent))}, where libvirt could not be asked"
-    )
+    unknown = f"{name} {unanswered(subject, copies)}"
     if copies.processes:
-        places = " and ".join(f"{seen.value} on {subject.label(node)}" for node, seen in copies.processes)
-        yield safe("copies", "", f"{name} is {places}: adopt it on the node that runs it, and stop any other copy")
+        text = f"{name} is {places(subject, copies)}: adopt it on the node that runs it, and stop any other copy"
+        yield safe("copies", "", text)
     elif not copies.silent:
         yield safe("copies", f"no other node runs {name}", "")
     elif copies.needs_every_answer:
@@ -160,23 +201,47 @@ def _copies(subject: Subject) -> Iterator[Check]:
         yield Check("copies", Verdict.WARN, f"{unknown}; such a second copy would be destroyed", safety=True)
 
 
+def places(subject: Subject, copies: other_copies.OtherCopies) -> str:
+    return " and ".join(f"{seen.value} on {subject.label(node)}" for node, seen in copies.processes)
+
+
+def unanswered(subject: Subject, copies: other_copies.OtherCopies) -> str:
+    return f"may be running on {', '.join(map(subject.label, copies.silent))}, where libvirt could not be asked"
+
+
 def _target(subject: Subject) -> Iterator[Check]:
     """Check whether the node can take the VM, by the master's own rules."""
     vm, known = subject.vm, subject.known
     if vm is None or known is None or vm.node == subject.node:
         return
-    fact, own = known.facts.nodes.get(subject.node), subject.node == known.vm_state.instance.node
-    vm_status = known.vm_state.vm_status if own else fact.vm_status if fact is not None and fact.heard else None
-    suspended = known.facts.suspended if own else fact is not None and fact.suspended
+    vm_status = status_of(subject, subject.node)
     epoch = known.facts.leader.term if known.facts.leader is not None else 0
-    why = misfit(vm, subject.node, vm_status, epoch, suspended=suspended)
+    why = misfit(vm, subject.node, vm_status, epoch, suspended=is_suspended(subject, subject.node))
     why = CLOSED if known.facts.is_closed(subject.node) else why
     name = subject.label(subject.node)
     free = f", {vm_status.free_mib} MiB are free" if vm_status is not None else ""
     yield safe("target", "" if why else f"{name} can take it{free}", f"{name}: {why}{free if 'memory' in why else ''}")
-    for one in notices(*known):
-        if (one["machine"], one["node"], one["unplaced"]) == (vm.name, subject.node, False):
-            yield Check("portable", Verdict.WARN, f"{vm.name} on {name}: {one['text']}")
+    yield from portable(subject, vm, subject.node)
+
+
+def portable(subject: Subject, vm: ManagedVm, node: NodeId) -> Iterator[Check]:
+    """Repeat a node's warnings about a VM. That it lacks something is known even if its notice is not."""
+    name = subject.label(node)
+    warnings = warnings_about(subject, vm, node)
+    if lacks_something(subject, vm, node) and not any(text.startswith(LACKS) for text in warnings):
+        warnings.append(f"it may not start there; coroctl vms on {name} says what is missing")
+    for text in warnings:
+        yield Check("portable", Verdict.WARN, f"{vm.name} on {name}: {text}")
+
+
+def _movable(subject: Subject) -> Iterator[Check]:
+    """Check whether the VM can leave its owner, by the master's own rules."""
+    vm = subject.vm
+    if vm is None or vm.node == subject.node:
+        return
+    may_be_cold = subject.plan.edit.value == COLD or not subject.ctx.files.settings.migrates
+    if why := immovable(vm, status_of(subject, vm.node), may_be_cold=may_be_cold):
+        yield safe("movable", "", f"{vm.name}: {why}")
 
 
 def _elsewhere(subject: Subject) -> Iterator[Check]:
@@ -185,10 +250,10 @@ def _elsewhere(subject: Subject) -> Iterator[Check]:
     The owner's notice comes late, and only if a heartbeat has room for it. But an owner restarts a VM that should
     run without reporting it off, unless it has left or cannot be started now.
     """
-    vm, known = subject.vm, subject.known
-    if vm is None or known is None:
+    vm = subject.vm
+    if vm is None:
         return
-    if any((one["machine"], one["node"], one["text"]) == (vm.name, vm.node, MISSING) for one in notices(*known)):
+    if was_migrated_away(subject, vm):
         text = f"{vm.name} was migrated away from {subject.label(vm.node)}, and may be running on another host"
         yield Check("elsewhere", Verdict.FAIL, text)
     elif (vm.wanted, vm.seen, vm.seen_on, vm.to) == (Wanted.RUNNING, Seen.OFF, vm.node, NOBODY):
@@ -206,6 +271,26 @@ def _owner(subject: Subject) -> Iterator[Check]:
         yield Check("owner", Verdict.PASS, f"{name}, its current node, is reachable")
     else:
         yield Check("owner", Verdict.WARN, f"{name}, its current node, is unreachable: the move waits for it")
+
+
+def _forgettable(subject: Subject) -> Iterator[Check]:
+    """Check that forgetting loses neither a guest that is being migrated nor the last definition (M11)."""
+    vm = subject.vm
+    if vm is not None and (vm.live > NOTHING or vm.seen is Seen.LEFT):
+        text = f"a live migration takes {vm.name} to {subject.label(vm.to or vm.node)}: wait until it has ended"
+        yield safe("migrating", "", text)
+    if not _has_earlier_master(subject):
+        return
+    text = "the master runs an earlier release, which does not save the definition"
+    if vm is not None and is_defined_on_owner(vm) and status_of(subject, vm.node) is not None:
+        yield Check("definition", Verdict.WARN, f"{text}; only libvirt on {subject.label(vm.node)} keeps it")
+    else:
+        way = "upgrade the master, or first save the output of coroctl inventory export"
+        yield Check("definition", Verdict.FAIL, f"{text}, and no reachable node is known to have it: {way}")
+
+
+def _has_earlier_master(subject: Subject) -> bool:
+    return master_of(subject.ctx) in subject.facts.before_protocol_7
 
 
 def _dead(subject: Subject) -> Iterator[Check]:
@@ -259,7 +344,8 @@ def _adopt(subject: Subject) -> Iterator[Effect]:
         f"{name}{uuid} on {where} is managed from now on; its state does not change, and autostart is turned off",
     )
     if found is not None and found.domain.seen is Seen.OFF:
-        yield Effect("recovery", "it is off, and will not be started automatically")
+        start = f"coroctl vm start {shlex.quote(name)}"
+        yield Effect("recovery", f"it stays off; it is protected once you start it, with {start} or with virsh")
     else:
         yield Effect(
             "recovery",
@@ -273,8 +359,21 @@ def _adopt(subject: Subject) -> Iterator[Effect]:
 
 def _forget(subject: Subject) -> Iterator[Effect]:
     vm = subject.vm
-    where = _where(subject, vm) if vm is not None else "where it is"
-    yield Effect("machine", f"{subject.name} stays as it is, {where}, and is no longer managed")
+    name = subject.name
+    is_earlier = _has_earlier_master(subject)
+    if vm is None or is_defined_on_owner(vm):
+        where = _where(subject, vm) if vm is not None else "where it is"
+        yield Effect("machine", f"{name} stays as it is, {where}, and is no longer managed")
+    elif is_earlier or (vm.node != NOBODY and status_of(subject, vm.node) is None):
+        yield Effect("machine", f"{name} is no longer managed, and may not be defined on any node")
+    elif vm.node == NOBODY:
+        yield Effect("machine", f"{name} is defined on a node if one accepts it, stays off, and is no longer managed")
+    else:
+        text = f"{name} is being handed to {subject.label(vm.node)}; if it cannot start, it is defined on a node, off"
+        yield Effect("machine", f"{text}; it is then no longer managed")
+    if not is_earlier and (master := master_of(subject.ctx)) is not None:
+        text = f"its definition, NVRAM and TPM state are first saved to a file on {subject.label(master)}"
+        yield Effect("machine", text)
     yield Effect("recovery", "it is neither paused, nor moved, nor started elsewhere; autostart stays off")
 
 
@@ -292,8 +391,9 @@ def _move(subject: Subject) -> Iterator[Effect]:
         text = f"{name} ({vm.memory_mib} MiB) moves live from {subject.label(vm.node)} to {to}"
         yield Effect("machine", f"{text}: it keeps running, with a short pause")
         yield Effect("recovery", f"if that fails, it stays on {subject.label(vm.node)}: --cold stops and starts it")
-    elif _runs(vm):
-        text = f"{name} ({vm.memory_mib} MiB) is shut down on {subject.label(vm.node)}"
+    elif may_run(vm):
+        doubt = "" if runs(vm) else " may be running; if so, it"
+        text = f"{name} ({vm.memory_mib} MiB){doubt} is shut down on {subject.label(vm.node)}"
         grace = f"forced off after {subject.facts.vm_stop_s} s"
         yield Effect("machine", f"{text} ({grace}), and then {starts}: it is down meanwhile")
     elif vm.seen is Seen.PAUSED:
@@ -317,11 +417,12 @@ def _confirm(subject: Subject) -> Iterator[Effect]:
         sentence = _count(len(start), f"{of} runs on another node then", f"{of} run on other nodes then")
         yield Effect("recovery", f"{sentence}: {names}; each on the node with the most free memory")
     if len(left) > len(start):
-        off, of = len(left) - len(start), f"of {subject.name}, off: no node has"
-        yield Effect("machine", _count(off, f"{of} it then", f"{of} them then"))
-    if not _is_sure(subject) and subject.inventory.vms:
+        of = f"of {subject.name}"
+        stopped = _count(len(left) - len(start), f"{of} is stopped; it gets", f"{of} are stopped; each gets")
+        yield Effect("machine", f"{stopped} a new owner, is defined there, and stays off")
+    if not is_sure(subject) and subject.inventory.vms:
         yield Effect("recovery", f"all VMs of {subject.name} in the master's inventory are started on other nodes")
-    elif not _is_sure(subject):  # Most such clusters have no VMs, but this node cannot rule them out.
+    elif not is_sure(subject):  # Most such clusters have no VMs, but this node cannot rule them out.
         yield Effect("recovery", f"whatever the master manages on {subject.name} is started on other nodes")
     dangers = ", and ".join(_dangers(subject))
     yield Effect("danger", f"if {subject.name} is not dead, {dangers}: make sure that it is powered off")
@@ -334,21 +435,12 @@ def _dangers(subject: Subject) -> Iterator[str]:
         yield "two nodes may mount the service's shared disk and corrupt it"
     elif awaited:
         yield "the service may run twice"
-    if not awaited or subject.inventory.owned(subject.node) or not _is_sure(subject):
+    if not awaited or subject.inventory.owned(subject.node) or not is_sure(subject):
         what = "each VM" if subject.inventory.vms else "whatever is restarted"
         yield f"{what} may run twice and corrupt its disks"
 
 
 # Helpers
-
-
-def _is_sure(subject: Subject) -> bool:
-    """Return True if the inventory here is as new as the master's was when it first heard this daemon."""
-    if subject.known is None:
-        return False
-    replica = subject.known.vm_state.replica
-    leads = subject.known.facts.is_master and subject.known.vm_state.master.opened > 0
-    return leads or (replica.floor is not None and replica.inventory.position >= replica.floor)
 
 
 def _is_awaited(subject: Subject) -> bool:
@@ -359,10 +451,6 @@ def _is_awaited(subject: Subject) -> bool:
 def _moves_live(subject: Subject) -> bool:
     cold, migrates = subject.plan.edit.value == COLD, subject.ctx.files.settings.migrates
     return subject.vm is not None and may_be_live(subject.vm, subject.node, migrates=migrates, cold=cold)
-
-
-def _runs(vm: ManagedVm | None) -> bool:
-    return vm is not None and vm.node != NOBODY and vm.seen is Seen.RUNNING
 
 
 def _where(subject: Subject, vm: ManagedVm) -> str:
@@ -382,8 +470,8 @@ EffectFinder = Callable[["Subject"], "Iterator[Effect]"]
 SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _inventory, view)
 VERBS: Mapping[ChangeKind, tuple[tuple[Finder, ...], EffectFinder]] = {
     ChangeKind.VM_ADOPT: ((*SAFETY, _adoptable, _copies), _adopt),
-    ChangeKind.VM_FORGET: ((*SAFETY, _managed), _forget),
-    ChangeKind.VM_MOVE: ((*SAFETY, _managed, _target, _owner, _elsewhere), _move),
+    ChangeKind.VM_FORGET: ((*SAFETY, managed, _forgettable), _forget),
+    ChangeKind.VM_MOVE: ((*SAFETY, managed, _target, _movable, _owner, _elsewhere), _move),
     ChangeKind.CONFIRM_DEAD: ((*SAFETY, _dead, _recovery), _confirm),
 }
 """For each kind of change: its checks, and the function that describes its effects."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from coroctl.analysis.vms import VmList, VmView
+from coroctl.model import VmNotice
 from coroctl.sources.corolistener.client import Client, Json, ProtocolError
 from coroctl.typed_json import read
 
@@ -29,4 +30,5 @@ def from_json(answer: Json) -> VmList:
         bool(known),
         str((inventory or {}).get("position") or ""),
         bool(answer.get("live_migration")),
+        notices=read(tuple[VmNotice, ...], answer.get("notices", [])),
     )

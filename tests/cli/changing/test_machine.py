@@ -227,7 +227,7 @@ async def test_confirm_dead(tmp_path: Path, monkeypatch: Any, capsys: Any, keybo
         shown = capsys.readouterr().out
         assert "it waits for confirm-dead: no fencing is configured" in shown
         assert "2 VMs (1024 MiB) of node2 run on other nodes then: a and b" in shown
-        assert "1 VM of node2, off: no node has it then" in shown
+        assert "1 VM of node2 is stopped; it gets a new owner, is defined there, and stays off" in shown
         assert "make sure that it is powered off" in shown
         os.write(keyboard, b"node2\n")
         assert await typed(cluster, THREE, monkeypatch, "confirm-dead", "node2") == 0

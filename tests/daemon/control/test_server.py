@@ -22,7 +22,7 @@ from coroctl.daemon.control.pace import Pace
 from coroctl.daemon.control.rate_limits import Limits
 from coroctl.daemon.control.subscriptions import Rendered
 from coroctl.decision.lease_types import Identity
-from coroctl.decision.operator_requests import COLD, ChangeKind, Edit
+from coroctl.decision.operator_requests import ALL_VMS, COLD, ChangeKind, Edit
 from coroctl.model import NodeId
 from tests.daemon.control.control_sockets import DEADLINE_S, NO_NODE, Daemon, Peer, connected, open_files, serving
 from tests.daemon.loop_delay import STALL_S, Beat
@@ -165,6 +165,10 @@ ADDED = {"node": 4, "value": 5, "name": "n4", "addresses": ["10.0.0.4", "10.0.1.
         ("machine-move", {"machine": "ü"}, Edit(ChangeKind.VM_MOVE, NodeId(2), text="ü")),
         ("machine-move", {"machine": "a", "cold": True}, Edit(ChangeKind.VM_MOVE, NodeId(2), COLD, text="a")),
         ("machine-move", {"machine": "a", "cold": False}, Edit(ChangeKind.VM_MOVE, NodeId(2), text="a")),
+        ("machine-stop", {"machine": "a"}, Edit(ChangeKind.VM_STOP, NodeId(0), text="a")),
+        ("machine-stop", {"all": True}, Edit(ChangeKind.VM_STOP, NodeId(0), ALL_VMS)),
+        ("machine-start", {"machine": "a", "all": False}, Edit(ChangeKind.VM_START, NodeId(0), text="a")),
+        ("machine-start", {"machine": "", "all": True}, Edit(ChangeKind.VM_START, NodeId(0), ALL_VMS)),
         ("machine-forget", {"machine": "a"}, Edit(ChangeKind.VM_FORGET, NodeId(0), text="a")),
         ("confirm-dead", {}, Edit(ChangeKind.CONFIRM_DEAD, NodeId(2))),
     ],
@@ -202,6 +206,11 @@ async def test_changes_with_own_arguments(tmp_path: Path, verb: str, more: dict[
         ("machine-move", {"machine": "a", "cold": "false"}),
         ("machine-forget", {"machine": "ü" * 128}),
         ("machine-forget", {"machine": "a\nb"}),
+        ("machine-forget", {"all": True}),
+        ("machine-stop", {}),
+        ("machine-stop", {"machine": ""}),
+        ("machine-stop", {"machine": "a", "all": True}),
+        ("machine-start", {"all": "yes"}),
         ("machine-forget", {"machine": "\ud800"}),
         ("confirm-dead", {"node": 0}),
         ("preflight", {"change": "snapshot"}),
