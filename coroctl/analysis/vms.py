@@ -51,6 +51,8 @@ class VmView(NamedTuple):
     """Whether ``vm stop --all`` has stopped the VM, so that ``vm start --all`` starts it."""
     lacking: tuple[NodeId, ...] = ()
     """The nodes that could not start the VM."""
+    renamed_on: tuple[NodeId, ...] = ()
+    """The nodes whose libvirt has the VM's UUID under another name."""
 
     @property
     def state(self) -> str:

@@ -74,4 +74,4 @@ class VmSummary(NamedTuple):
     can_lose: int | None = None
     """How many nodes may fail before the VMs no longer fit into the memory; None without running VMs."""
     lacking: tuple[NodeId, ...] = ()
-    """The nodes that lack something that a VM needs."""
+    """The nodes that lack something for a VM that should run, and is not their own."""

@@ -14,7 +14,7 @@ from coroctl.decision.vms.actions import Alarm
 from coroctl.decision.vms.hosts import lacks
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
 from coroctl.decision.vms.node import reports
-from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen, Wanted
+from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -52,16 +52,18 @@ def inventory_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) 
     """Return the inventory as this node knows it, and its VMs without their definitions."""
     inventory = vm_state.replica.inventory
     lacking = lacking_nodes(vm_state, facts, cache)
+    renamed = renaming_nodes(vm_state, facts)
 
     def machines() -> list[dict[str, Any]]:
         last = {move.name: move for move in inventory.moves}
         returning = homes(inventory, facts.members_in_file)
         return [
             row(vm, last.get(name), vm_state, facts)
-            | {"returns_to": returning.get(name), "lacking": lacking.get(name, [])}
+            | {"returns_to": returning.get(name), "lacking": lacking.get(name, []), "renamed_on": renamed.get(name, [])}
             for name, vm in sorted(inventory.vms.items())
         ]
 
+    basis = (*_seen_basis(vm_state, facts), facts.members_in_file, lacking, renamed)
     return {
         "inventory": {
             "position": str(inventory.position) if inventory.position != NOTHING else None,
@@ -74,7 +76,7 @@ def inventory_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) 
         },
         "recovery": [wait(one) for one in waits(vm_state, facts)],
         "notices": notices(vm_state, facts, cache),
-        "machines": _kept(cache, "machines", (*_seen_basis(vm_state, facts), facts.members_in_file, lacking), machines),
+        "machines": _kept(cache, "machines", basis, machines),
         "live_migration": facts.migrates,
     }
 
@@ -101,8 +103,19 @@ def room(vm_state: VmState, facts: Facts, cache: Cache | None) -> dict[str, Any]
     free = {node: one.free_mib for node, one in said.items() if one is not None and one.free_mib >= 0}
     inventory = vm_state.replica.inventory
     lacking = lacking_nodes(vm_state, facts, cache)
-    basis = (inventory, set(said), free, lacking)
-    return _kept(cache, "room", basis, lambda: _room(inventory, set(said), free, lacking))
+    renamed = renaming_nodes(vm_state, facts)
+    basis = (inventory, set(said), free, lacking, renamed)
+    return _kept(cache, "room", basis, lambda: vm_room.summary(inventory, set(said), free, lacking, renamed))
+
+
+def renaming_nodes(vm_state: VmState, facts: Facts) -> dict[str, list[NodeId]]:
+    """Return the reachable nodes that have a VM's UUID under another name, for each VM that has any."""
+    found: dict[str, list[NodeId]] = {}
+    for node in sorted({vm_state.instance.node, *facts.nodes}):
+        status = _status(vm_state, facts, node)
+        for alias in status.aliases if status else ():
+            found.setdefault(alias.name, []).append(node)
+    return found
 
 
 def lacking_nodes(vm_state: VmState, facts: Facts, cache: Cache | None) -> dict[str, list[NodeId]]:
@@ -117,18 +130,6 @@ def lacking_nodes(vm_state: VmState, facts: Facts, cache: Cache | None) -> dict[
 
     said = {node: (status.lacks, status.notices) for node, status in heard.items()}
     return _kept(cache, "lacking", (vms, said), find)
-
-
-def _room(
-    inventory: Inventory, up: set[NodeId], free: dict[NodeId, int], nodes_by_vm: dict[str, list[NodeId]]
-) -> dict[str, Any]:
-    lacking = {(name, node) for name, nodes in nodes_by_vm.items() for node in nodes}
-    vms = [vm for vm in inventory.vms.values() if vm.wanted is Wanted.RUNNING and vm.node in up]
-    return {
-        "stranded": [{"node": node, "machine": name} for node, name in vm_room.stranded(vms, free, lacking).items()],
-        "can_lose": vm_room.spare(vms, free) if vms else None,
-        "lacking": sorted({node for _, node in lacking}),
-    }
 
 
 def paused(vm_state: VmState, facts: Facts, cache: Cache | None) -> list[dict[str, Any]]:

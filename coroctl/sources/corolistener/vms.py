@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from coroctl.analysis.vms import VmList, VmView
+from coroctl.decision.vms.types import LACKS
 from coroctl.model import VmNotice
 from coroctl.sources.corolistener.client import Client, Json, ProtocolError
 from coroctl.typed_json import read
@@ -25,10 +26,16 @@ def from_json(answer: Json) -> VmList:
     """Convert the JSON that docs/reference/sockets.md describes."""
     inventory = answer["inventory"]
     known = inventory is not None and inventory["position"] is not None and inventory["caught_up"]
+    notices = read(tuple[VmNotice, ...], answer.get("notices", []))
+    lacking: dict[str, list[int]] = {}  # Before protocol 7, only the notices say which nodes lack something.
+    for notice in notices:
+        if notice.text.startswith(LACKS):
+            lacking.setdefault(notice.machine, []).append(notice.node)
+    rows = [{"lacking": lacking.get(row["name"], []), **row} for row in answer["machines"]]
     return VmList(
-        read(tuple[VmView, ...], answer["machines"]),
+        read(tuple[VmView, ...], rows),
         bool(known),
         str((inventory or {}).get("position") or ""),
         bool(answer.get("live_migration")),
-        notices=read(tuple[VmNotice, ...], answer.get("notices", [])),
+        notices=notices,
     )
