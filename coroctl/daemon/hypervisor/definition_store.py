@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from coroctl.daemon.event_log.entries import Note
+    from coroctl.daemon.hypervisor.interface import Vm
     from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
     from coroctl.daemon.hypervisor.libvirt_metadata import Metadata
     from coroctl.decision.vms.types import ManagedVm
@@ -126,19 +127,24 @@ class DefinitionStore:
         self._copies: dict[Path, tuple[state_files.Stamp, StateCopy | None]] = {}
 
     async def read(self, name: str, known: ManagedVm | None = None) -> Reading | None:
-        """Return the VM's definition; None if it is not defined. `known`: the VM as the inventory has it."""
+        """Return the VM's definition; None if it is not defined under that name. `known`: the VM in the inventory."""
         async with self._locks[name]:
-            found = await self._metadata(name)
+            vm = await self._driver.named(name)
+            # M12: a namesake's definition would replace the managed VM's in the inventory.
+            if vm is None or (known is not None and vm.uuid != known.uuid):
+                return None
+            found = await self._metadata(vm)
             if found is None:
                 return None
             definition, warnings, _ = await self._complete(name, found, known)
             text = await _beside_the_loop(definition.text) if definition.records else definition.text()
-            return Reading(definition, (*warnings, *await self._add_pending(name, found.uuid)), text)
+            return Reading(definition, (*warnings, *await self._add_pending(vm)), text)
 
     async def warnings(self, name: str) -> tuple[str, ...]:
         """Return what of a VM would be lost in a move or a recovery. Nothing is written: it may not be managed."""
         async with self._locks[name]:
-            found = await self._metadata(name)
+            vm = await self._driver.named(name)
+            found = None if vm is None else await self._metadata(vm)
             if found is None:
                 return ()
             warnings = portability.warnings(found)
@@ -153,17 +159,18 @@ class DefinitionStore:
     async def install(self, vm: ManagedVm) -> None:
         """Define the VM as the inventory has it, unless it is defined: then the definition here is the newest."""
         async with self._locks[vm.name]:
-            found = await self._metadata(vm.name)
-            if found is not None and found.uuid != vm.uuid:
-                raise HypervisorError(f"define {vm.name}: another VM of that name is defined here")
             wanted = from_text(vm.xml)
-            if found is not None:
+            if await self._metadata(vm) is not None:
                 await self._keep_missing_state(vm.name, wanted)
+                await self.make_persistent(vm, wanted.xml)
                 return
+            # Before any file is written: the namesake may keep its NVRAM at the same path.
+            if await self._driver.named(vm.name) is not None:
+                raise HypervisorError(f"define {vm.name}: another VM of that name is defined here, with another UUID")
             await self._restore_state(vm.name, wanted)
             await self._set_pending(vm.name, vm.uuid, wanted.records)
-            await self._driver.define(vm.name, wanted.xml)
-            await self._add_pending(vm.name, vm.uuid)
+            await self._driver.define(vm, wanted.xml)
+            await self._add_pending(vm)
 
     async def arrived(self, vm: ManagedVm) -> None:
         """Note the records of a VM that came by live migration; libvirt has brought everything else."""
@@ -178,8 +185,8 @@ class DefinitionStore:
         try:
             async with self._locks[vm.name]:
                 self._leaving.add(vm.name)
-                await self.make_persistent(vm.name)
-                if (found := await self._metadata(vm.name)) is not None:
+                await self.make_persistent(vm)
+                if (found := await self._metadata(vm)) is not None:
                     await self._prepare_migration(vm, (await self._complete(vm.name, found, vm)).definition)
             yield
         finally:
@@ -190,18 +197,16 @@ class DefinitionStore:
             raise HypervisorError(f"migrate {vm.name}: its definition has just been changed")
         if any(one.kind == SNAPSHOT for one in here.records):
             await self._set_pending(vm.name, vm.uuid, here.records)
-            await self._driver.change(
-                "remove the snapshot records of", vm.name, libvirt_metadata.remove_snapshot_records
-            )
+            await self._driver.change("remove the snapshot records of", vm, libvirt_metadata.remove_snapshot_records)
 
-    async def make_persistent(self, name: str, xml: str = "") -> None:
+    async def make_persistent(self, vm: Vm, xml: str = "") -> None:
         """Define a transient VM. When its process ends, libvirt would forget it, and delete its TPM state."""
-        await self._driver.change("define", name, partial(Session.make_persistent, xml=xml))
+        await self._driver.change("define", vm, partial(Session.make_persistent, xml=xml))
 
     async def remove(self, vm: ManagedVm) -> None:
         """Undefine a VM that is off. Its NVRAM and TPM state stay, for they may be on shared storage."""
         async with self._locks[vm.name]:
-            found = await self._metadata(vm.name)
+            found = await self._metadata(vm)
             if found is not None:
                 here, known = (await self._complete(vm.name, found, vm)).definition, from_text(vm.xml)
                 if not here.configured_like(known):
@@ -211,7 +216,7 @@ class DefinitionStore:
                     await self._keep(vm.name, here, STATE_KEPT)
                 for copy in here.state:
                     self._copies.pop(Path(copy.path), None)
-            await self._driver.undefine(vm.name)
+            await self._driver.undefine(vm)
             await self._set_pending(vm.name, vm.uuid, ())
 
     async def archive(self, vm: ManagedVm) -> Path:
@@ -222,8 +227,8 @@ class DefinitionStore:
             definition = Definition(vm.xml)  # A damaged part stays in the XML, as a comment.
         return await self._on_disk(f"{vm.name}/archive", partial(self._files.keep, vm.name, definition))
 
-    async def _metadata(self, name: str) -> Metadata | None:
-        return await self._driver.look(f"read {name}", lambda session: libvirt_metadata.read(session, name))
+    async def _metadata(self, vm: Vm) -> Metadata | None:
+        return await self._driver.look(f"read {vm.name}", lambda session: libvirt_metadata.read(session, vm.uuid))
 
     async def _complete(self, name: str, found: Metadata, known: ManagedVm | None) -> Reading:
         """Add to libvirt's answer what is in files. Where they are missing or unreadable, the last copy stands."""
@@ -253,18 +258,18 @@ class DefinitionStore:
         await self._on_disk(name, partial(self._files.set_pending, uuid, records))
         self._arrived.pop(uuid, None)
 
-    async def _add_pending(self, name: str, uuid: str) -> tuple[str, ...]:
+    async def _add_pending(self, vm: Vm) -> tuple[str, ...]:
         """Give libvirt the pending records, unless the VM migrates. Return a warning if libvirt refuses them."""
-        pending = await self._pending(name, uuid)
-        if not pending or name in self._leaving:
+        pending = await self._pending(vm.name, vm.uuid)
+        if not pending or vm.name in self._leaving:
             return ()
         try:
-            if await self._driver.look(f"inspect {name}", lambda session: session.migrates(name)):
+            if await self._driver.look(f"inspect {vm.name}", lambda session: session.migrates(vm.uuid)):
                 return ()
-            await self._driver.change("add snapshot records to", name, partial(libvirt_metadata.add_records, pending))
+            await self._driver.change("add snapshot records to", vm, partial(libvirt_metadata.add_records, pending))
         except (HypervisorError, HypervisorUnknown) as error:
             return (f"libvirt does not list its snapshots: {error}",)
-        await self._set_pending(name, uuid, ())
+        await self._set_pending(vm.name, vm.uuid, ())
         return ()
 
     async def _restore_state(self, name: str, wanted: Definition) -> None:

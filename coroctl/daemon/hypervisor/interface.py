@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from enum import Enum
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from coroctl.errors import CoroctlError
 
@@ -48,6 +48,16 @@ MIGRATED = "migrated"
 """libvirt's reason for a VM that is off because a migration took it away, or runs because one has brought it."""
 
 
+class Vm(Protocol):
+    """The VM that a call is about. The UUID finds it, under whatever name it has; the name is for messages (M12)."""
+
+    @property
+    def name(self) -> str: ...
+
+    @property
+    def uuid(self) -> str: ...
+
+
 class Domain(NamedTuple):
     name: str
     uuid: str
@@ -58,6 +68,8 @@ class Domain(NamedTuple):
     """The most memory that the VM may have."""
     autostart: bool = False
     """libvirtd starts the VM by itself when the node boots."""
+    transient: bool = False
+    """The VM has no definition: libvirt forgets it when its process ends."""
 
 
 class DomainList(NamedTuple):

@@ -25,6 +25,7 @@ from coroctl.daemon.hypervisor.interface import (
     HypervisorUnknown,
     Route,
     State,
+    Vm,
     free_mib,
 )
 from coroctl.daemon.hypervisor.libvirt_session import Session, library
@@ -51,6 +52,8 @@ PAUSE_S = 5.0
 START_S = 60.0
 END_S = 45.0
 """libvirt waits 15 s for a qemu that is to end, and 15 s more for one that it has killed."""
+ASK_AGAIN_S = 10.0
+"""Time between two requests to shut down. A guest that is still booting does not notice the power button."""
 MEMORY_STEP = 0.05
 
 
@@ -62,7 +65,7 @@ class _Call(NamedTuple):
 class _Reading(NamedTuple):
     number: int
     """Readings are numbered in the order in which they begin."""
-    name: str
+    uuid: str
     domain: Domain | None
 
 
@@ -93,6 +96,7 @@ class Libvirt:
         """A call on this connection was not answered in time: replace the connection."""
         self._stale: set[str] = set()
         self._domains: dict[str, Domain] = {}
+        """By UUID, as is everything here about single VMs."""
         self._numbers = itertools.count(1)
         self._listed = 0
         """The number of the last reading of all VMs."""
@@ -142,113 +146,134 @@ class Libvirt:
             raise HypervisorError(f"{what}: libvirtd has not answered within {BRIEF_S:g} s")
         return answer.result()
 
-    async def change(self, verb: str, name: str, change: Callable[[Session, str], None]) -> None:
+    async def named(self, name: str) -> Domain | None:
+        """Return the VM that has this name now, whichever it is."""
+        return await self.look(f"read {name}", lambda session: session.read_named(name))
+
+    async def change(self, verb: str, vm: Vm, change: Callable[[Session, str], None]) -> None:
         """Make a brief change of a VM's definition."""
-        await self._do(verb, name, BRIEF_S, change)
+        await self._do(verb, vm, BRIEF_S, change)
 
-    async def define(self, name: str, xml: str) -> None:
+    async def define(self, vm: Vm, xml: str) -> None:
         """Define a new VM, or change the definition of one from its next start on."""
-        await self._call("store", f"the definition of {name}", BRIEF_S, lambda session: session.define(xml))
+        await self._call("store the definition of", vm, BRIEF_S, lambda session: session.define(xml))
 
-    async def undefine(self, name: str) -> None:
+    async def undefine(self, vm: Vm) -> None:
         """Remove a VM's definition and its saved memory; its disks, NVRAM and TPM state stay."""
-        await self._do("undefine", name, BRIEF_S, Session.undefine)
+        await self._do("undefine", vm, BRIEF_S, Session.undefine)
 
-    async def start(self, name: str) -> None:
+    async def start(self, vm: Vm) -> None:
         """Boot the VM, or restore its managed save. `undefine` removes that before the VM runs on another node."""
-        await self._do("start", name, START_S, Session.start)
+        await self._do("start", vm, START_S, Session.start)
 
-    async def pause(self, name: str) -> None:
+    async def pause(self, vm: Vm) -> None:
         """Pause the VM, unless it is off."""
-        await self._do(PAUSE, name, PAUSE_S, Session.pause)
+        await self._do(PAUSE, vm, PAUSE_S, Session.pause)
 
-    async def resume(self, name: str) -> None:
-        await self._do("resume", name, BRIEF_S, Session.resume)
+    async def resume(self, vm: Vm) -> None:
+        await self._do("resume", vm, BRIEF_S, Session.resume)
 
-    async def shutdown(self, name: str) -> None:
+    async def shutdown(self, vm: Vm) -> None:
         """Ask the guest to end. Its end is reported like any change."""
-        await self._do("shut down", name, BRIEF_S, Session.shutdown)
+        await self._do("shut down", vm, BRIEF_S, Session.shutdown)
 
-    async def stop(self, name: str, grace_s: float) -> None:
+    async def stop(self, vm: Vm, grace_s: float) -> None:
         """Ask the guest to end, and destroy the VM if it has not ended within that time."""
-        with contextlib.suppress(HypervisorError):  # a guest that cannot be asked is destroyed
-            await self.shutdown(name)
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(grace_s):
-                    while (seen := self._domains.get(name)) is not None and seen.state is not State.OFF:
-                        await self._shown.wait()
-        await self.destroy(name)
+        deadline = self._loop.time() + grace_s
+        await self._ready(f"shut down {vm.name}", self._loop.time() + BRIEF_S)
+        can_end = self._state(vm) not in (State.PAUSED, State.CRASHED)
+        while can_end and self._loop.time() < deadline:
+            # A request that fails or hangs, as with a guest agent that is not up yet, does not cost the guest its time.
+            with contextlib.suppress(HypervisorError, HypervisorUnknown):
+                await self.shutdown(vm)
+            if await self._ends_by(vm, min(deadline, self._loop.time() + ASK_AGAIN_S)):
+                break
+        await self.destroy(vm)
 
-    async def destroy(self, name: str) -> None:
+    async def _ends_by(self, vm: Vm, deadline: float) -> bool:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout_at(deadline):
+                while self._state(vm) is not State.OFF:
+                    await self._shown.wait()
+        return self._state(vm) is State.OFF
+
+    def _state(self, vm: Vm) -> State:
+        """Return the state that was read last."""
+        domain = self._domains.get(vm.uuid)
+        return State.OFF if domain is None else domain.state
+
+    async def destroy(self, vm: Vm) -> None:
         """End the VM's process at once. The VM stays defined if it is persistent."""
-        await self._do("destroy", name, END_S, Session.destroy)
+        await self._do("destroy", vm, END_S, Session.destroy)
 
-    async def autostart_off(self, name: str) -> None:
+    async def autostart_off(self, vm: Vm) -> None:
         """Keep libvirtd from starting the VM at boot."""
-        await self._do("switch autostart off for", name, BRIEF_S, Session.autostart_off)
+        await self._do("switch autostart off for", vm, BRIEF_S, Session.autostart_off)
 
-    async def settled(self, name: str) -> State:
+    async def settled(self, vm: Vm) -> State:
         """Return the VM's state once nothing is under way that was requested before, on any connection.
 
         The state is reported first: the caller then has a DomainList that is at least as new.
         """
 
         def work(session: Session) -> tuple[State, list[_Reading]]:
-            return session.settled(name), self._read_each(session, [name])
+            return session.settled(vm.uuid), self._read_each(session, [vm.uuid])
 
-        state, readings = await self._call("query", name, BRIEF_S, work)
+        state, readings = await self._call("query", vm, BRIEF_S, work)
         self._take_in(readings)
         return state
 
-    async def xml(self, name: str) -> str:
+    async def xml(self, vm: Vm) -> str:
         """Return the definition for the VM's next start, passwords included."""
-        return await self._call("read", name, BRIEF_S, lambda session: session.xml(name))
+        return await self._call("read", vm, BRIEF_S, lambda session: session.xml(vm.uuid))
 
-    async def migrate(self, name: str, route: Route) -> None:
+    async def migrate(self, vm: Vm, route: Route) -> None:
         """Copy the running VM to another hypervisor, where it is defined and stays paused; then it is off here."""
         late: list[asyncio.Task[None]] = []
-        timer = self._loop.call_later(route.limit_s, lambda: late.append(self._loop.create_task(self.abort(name))))
+        timer = self._loop.call_later(route.limit_s, lambda: late.append(self._loop.create_task(self.abort(vm))))
         try:
             limit_s = route.limit_s + END_S
-            await self._do(MIGRATE, name, limit_s, lambda session, name: session.migrate(name, route))
+            await self._do(MIGRATE, vm, limit_s, lambda session, uuid: session.migrate(uuid, route))
         except HypervisorError:
             if late:
-                raise HypervisorError(f"migrate {name}: aborted, it had not arrived in {route.limit_s:g} s") from None
+                raise HypervisorError(
+                    f"migrate {vm.name}: aborted, it had not arrived in {route.limit_s:g} s"
+                ) from None
             raise
         finally:
             timer.cancel()
             await asyncio.gather(*late)
 
-    async def abort(self, name: str) -> None:
+    async def abort(self, vm: Vm) -> None:
         """Abort a migration that this driver has begun, if it is not too late; wait a little for that. Never raises."""
         session = self._session
         if session is not None:
             deadline = self._loop.time() + ABORT_S
-            await _answered(self._begin_thread(f"abort {name}", partial(session.abort, name)), deadline)
-            if (under_way := self._calls.get((name, True))) is not None:
+            await _answered(self._begin_thread(f"abort {vm.name}", partial(session.abort, vm.uuid)), deadline)
+            if (under_way := self._calls.get((vm.uuid, True))) is not None:
                 await _answered(under_way.answer, deadline)
 
-    async def _do(self, verb: str, name: str, timeout_s: float, change: Callable[[Session, str], None]) -> None:
+    async def _do(self, verb: str, vm: Vm, timeout_s: float, change: Callable[[Session, str], None]) -> None:
         def work(session: Session) -> list[_Reading]:
-            change(session, name)
-            return self._read_each(session, [name])
+            change(session, vm.uuid)
+            return self._read_each(session, [vm.uuid])
 
-        self._take_in(await self._call(verb, name, timeout_s, work))
+        self._take_in(await self._call(verb, vm, timeout_s, work))
 
     # Calls
 
-    async def _call(self, verb: str, name: str, timeout_s: float, work: Callable[[Session], T]) -> T:
-        what = f"{verb} {name}"
+    async def _call(self, verb: str, vm: Vm, timeout_s: float, work: Callable[[Session], T]) -> T:
+        what = f"{verb} {vm.name}"
         deadline = self._loop.time() + timeout_s
         while True:
             session = await self._ready(what, deadline)
-            former = self._calls.get((name, False)) or (None if verb == PAUSE else self._calls.get((name, True)))
+            former = self._calls.get((vm.uuid, False)) or (None if verb == PAUSE else self._calls.get((vm.uuid, True)))
             if former is None:
                 break
             if not await _answered(former.answer, deadline):
                 raise HypervisorError(f"{what}: not started, because libvirtd is still busy with: {former.what}")
         answer = self._begin_thread(what, lambda: _made(what, partial(work, session)))
-        key = name, verb == MIGRATE
+        key = vm.uuid, verb == MIGRATE
         self._calls[key] = _Call(what, answer)  # type: ignore[arg-type]
         answer.add_done_callback(lambda _: self._calls.pop(key))
         if not await _answered(answer, deadline):
@@ -347,29 +372,29 @@ class Libvirt:
         except HypervisorUnknown as error:
             raise HypervisorAway(str(error)) from None
 
-    def _read_each(self, session: Session, names: Iterable[str]) -> list[_Reading]:
+    def _read_each(self, session: Session, uuids: Iterable[str]) -> list[_Reading]:
         """Read VMs on the calling thread."""
-        return [_Reading(next(self._numbers), name, session.read(name)) for name in names]
+        return [_Reading(next(self._numbers), uuid, session.read(uuid)) for uuid in uuids]
 
     def _take_in(self, readings: list[_Reading]) -> None:
         """Report readings, which arrive in any order. Of those of one VM, the one that began last counts.
 
         A reading begins after each call and each event, so the last one includes their changes.
         """
-        for number, name, domain in readings:
-            if number < self._newest.get(name, self._listed):
+        for number, uuid, domain in readings:
+            if number < self._newest.get(uuid, self._listed):
                 continue
-            self._newest[name] = number
+            self._newest[uuid] = number
             if domain is None:
-                self._domains.pop(name, None)
+                self._domains.pop(uuid, None)
             else:
-                self._domains[name] = domain
+                self._domains[uuid] = domain
         self._show()
 
     def _show(self) -> None:
         shown, self._shown = self._shown, asyncio.Event()
         shown.set()
-        domains = tuple(self._domains[name] for name in sorted(self._domains))
+        domains = tuple(sorted(self._domains.values(), key=lambda domain: domain.name))
         if self._gone is None and domains != self._reported:
             self._reported, self._free_mib = domains, free_mib(domains)
             self._report(DomainList(domains, self._free_mib))
@@ -389,9 +414,9 @@ class Libvirt:
         if session is not None:
             self._begin_thread("leave", session.close)  # it waits for libvirtd's answer, too
 
-    def _mark(self, generation: int, name: str) -> None:
+    def _mark(self, generation: int, uuid: str) -> None:
         if generation == self._generation:
-            self._stale.add(name)
+            self._stale.add(uuid)
             self._changed.set()
 
     def _end(self, generation: int, why: str) -> None:

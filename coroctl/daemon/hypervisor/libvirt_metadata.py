@@ -31,13 +31,13 @@ class Metadata(NamedTuple):
     """The VM has a managed save: its memory is in a file on this node."""
 
 
-def read(session: Session, name: str) -> Metadata | None:
+def read(session: Session, uuid: str) -> Metadata | None:
     """Return what libvirt has of a VM; None if it does not know the VM."""
-    domain = session.find(name)
+    domain = session.find(uuid)
     if domain is None:
         return None
     saved = bool(domain.hasManagedSaveImage())
-    return Metadata(domain.UUIDString(), session.xml(name), domain.XMLDesc(), _records(domain), saved)
+    return Metadata(domain.UUIDString(), session.xml(uuid), domain.XMLDesc(), _records(domain), saved)
 
 
 def _records(domain: Any) -> tuple[Record, ...]:
@@ -67,9 +67,9 @@ def in_order(records: Iterable[Record]) -> tuple[Record, ...]:
     return tuple(by_name[key] for key in sorted(by_name, key=lambda key: (depth(key), key)))
 
 
-def add_records(records: tuple[Record, ...], session: Session, name: str) -> None:
+def add_records(records: tuple[Record, ...], session: Session, uuid: str) -> None:
     """Tell libvirt of the snapshots and checkpoints that it does not know. No disk image is changed."""
-    virt, domain = library(), session.need(name)
+    virt, domain = library(), session.need(uuid)
     known = {(one.kind, one.name) for one in _records(domain)}
     for record in records:
         if (record.kind, record.name) in known:
@@ -81,12 +81,12 @@ def add_records(records: tuple[Record, ...], session: Session, name: str) -> Non
             domain.snapshotCreateXML(record.xml, virt.VIR_DOMAIN_SNAPSHOT_CREATE_REDEFINE | current)
 
 
-def remove_snapshot_records(session: Session, name: str) -> None:
+def remove_snapshot_records(session: Session, uuid: str) -> None:
     """Make libvirt forget the VM's snapshots. No disk image is changed.
 
     They go one by one, children first: libvirt 9.0 may refuse a whole tree if the VM's disks have changed since.
     """
-    domain = session.need(name)
+    domain = session.need(uuid)
     for record in reversed(_records(domain)):
         if record.kind == SNAPSHOT:
             domain.snapshotLookupByName(record.name).delete(library().VIR_DOMAIN_SNAPSHOT_DELETE_METADATA_ONLY)

@@ -1,7 +1,7 @@
 """One connection to libvirt.
 
 Its methods block for as long as libvirtd is not responding, may be called from any thread, and raise libvirt's own
-errors, which `libvirt_errors` explains. Changes are reported from libvirt's event thread.
+errors, which `libvirt_errors` explains. Changes are reported from libvirt's event thread. A VM is found by its UUID.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from functools import cache
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 
+from coroctl.daemon.hypervisor.definition import parsed
 from coroctl.daemon.hypervisor.interface import MIGRATED, Domain, HypervisorAway, HypervisorError, Route, State
 from coroctl.daemon.programs.child import Program, run_blocking
 from coroctl.interpreter import command
@@ -55,7 +56,7 @@ def _turn(libvirt: Any) -> None:
 
 class Session:
     def __init__(self, uri: str, changed: Callable[[str], None], lost: Callable[[str], None]) -> None:
-        """Connect. ``changed(name)``: that VM has changed; ``lost(why)``: the connection has ended."""
+        """Connect. ``changed(uuid)``: that VM has changed; ``lost(why)``: the connection has ended."""
         self._virt = library()
         self._states = _states(self._virt)
         self._reasons = _reasons(self._virt)
@@ -66,7 +67,7 @@ class Session:
         self._changed = changed
         self._lost = lost
         self._departed: dict[str, Domain] = {}
-        """What `read` returns for a VM that libvirt has forgotten in the course of migrating it away."""
+        """What `read` returns for a VM that libvirt has forgotten in the course of migrating it away, by UUID."""
         # A driver without a server (test:///) has no close and no keepalive.
         with contextlib.suppress(self._virt.libvirtError):
             self._connection.registerCloseCallback(self._closed, None)
@@ -83,16 +84,28 @@ class Session:
 
         The pause before its last bytes are sent counts as well: a read may find it gone before its end is announced.
         """
-        virt, name = self._virt, domain.name()
+        virt = self._virt
+        name = domain.name()
+        uuid = domain.UUIDString()
+        self._drop_departed_namesakes(name, uuid)
         if (event, detail) in (
             (virt.VIR_DOMAIN_EVENT_SUSPENDED, virt.VIR_DOMAIN_EVENT_SUSPENDED_MIGRATED),
             (virt.VIR_DOMAIN_EVENT_SUSPENDED, virt.VIR_DOMAIN_EVENT_SUSPENDED_POSTCOPY),
             (virt.VIR_DOMAIN_EVENT_STOPPED, virt.VIR_DOMAIN_EVENT_STOPPED_MIGRATED),
         ):
-            self._departed[name] = Domain(name, domain.UUIDString(), State.OFF, MIGRATED)
+            self._departed[uuid] = Domain(name, uuid, State.OFF, MIGRATED)
         elif event in (virt.VIR_DOMAIN_EVENT_STARTED, virt.VIR_DOMAIN_EVENT_RESUMED, virt.VIR_DOMAIN_EVENT_STOPPED):
-            self._departed.pop(name, None)
-        self._changed(name)
+            self._departed.pop(uuid, None)
+        elif (event, detail) == (virt.VIR_DOMAIN_EVENT_DEFINED, virt.VIR_DOMAIN_EVENT_DEFINED_RENAMED):
+            self._departed.pop(uuid, None)  # or its former name would return when it is undefined
+        self._changed(uuid)
+
+    def _drop_departed_namesakes(self, name: str, uuid: str) -> None:
+        """Forget a departed VM whose name another VM has taken: it would hide that one."""
+        for departed in list(self._departed.values()):
+            if departed.name == name and departed.uuid != uuid:
+                self._departed.pop(departed.uuid, None)
+                self._changed(departed.uuid)
 
     def close(self) -> None:
         """End the connection once no call uses it. Callbacks would keep it open, so they are removed first."""
@@ -131,15 +144,21 @@ class Session:
         with self.kept_open() as connection:
             domains = connection.listAllDomains()
         found = (self._describe(domain) for domain in domains)
-        return {one.name: one for one in found if one is not None}
+        return {domain.uuid: domain for domain in found if domain is not None}
 
-    def read(self, name: str) -> Domain | None:
-        domain = self.find(name)
-        return (None if domain is None else self._describe(domain)) or self._departed.get(name)
+    def read(self, uuid: str) -> Domain | None:
+        domain = self.find(uuid)
+        return (None if domain is None else self._describe(domain)) or self._departed.get(uuid)
 
-    def xml(self, name: str) -> str:
+    def read_named(self, name: str) -> Domain | None:
+        """Return the VM that has this name now, whichever it is."""
+        with self.kept_open() as connection:
+            domain = self._if_there(lambda: connection.lookupByName(name))
+        return None if domain is None else self._describe(domain)
+
+    def xml(self, uuid: str) -> str:
         flags = self._virt.VIR_DOMAIN_XML_INACTIVE | self._virt.VIR_DOMAIN_XML_SECURE
-        text: str = self.need(name).XMLDesc(flags)
+        text: str = self.need(uuid).XMLDesc(flags)
         return text
 
     def _describe(self, domain: Any) -> Domain | None:
@@ -153,27 +172,33 @@ class Session:
                 reason=self._reasons.get((number, reason), ""),
                 memory_mib=domain.maxMemory() // 1024,
                 autostart=persistent and bool(domain.autostart()),
+                transient=not persistent,
             )
         except self._virt.libvirtError as error:
             if error.get_error_code() == self._virt.VIR_ERR_NO_DOMAIN:
                 return None
             raise
 
-    def find(self, name: str) -> Any | None:
+    def find(self, uuid: str) -> Any | None:
+        return self._if_there(lambda: self.need(uuid))
+
+    def _if_there(self, call: Callable[[], Any]) -> Any | None:
+        """Return the call's result; None if libvirt does not know the VM."""
         try:
-            return self.need(name)
+            return call()
         except self._virt.libvirtError as error:
             if error.get_error_code() == self._virt.VIR_ERR_NO_DOMAIN:
                 return None
             raise
 
-    def need(self, name: str) -> Any:
-        """Return libvirt's object for the VM. Raises libvirt's own error if there is none of that name."""
+    def need(self, uuid: str) -> Any:
+        """Return libvirt's object for the VM. Raises libvirt's own error if there is none with that UUID."""
         with self.kept_open() as connection:
-            return connection.lookupByName(name)
+            return connection.lookupByUUIDString(uuid)
 
     def _state(self, domain: Any) -> State:
-        return self._states.get(domain.state()[0], State.UNKNOWN)
+        state = self._if_there(domain.state)  # A transient VM vanishes with its process.
+        return State.OFF if state is None else self._states.get(state[0], State.UNKNOWN)
 
     def _reach(self, domain: Any, wanted: frozenset[State], verb: Callable[[], object]) -> None:
         """Call `verb` unless the VM is in a wanted state already, before or because of another program's call."""
@@ -191,15 +216,16 @@ class Session:
         with self.kept_open() as connection:
             connection.defineXML(xml)
 
-    def make_persistent(self, name: str, xml: str = "") -> None:
-        """Define a transient VM, by default as it is running."""
-        domain = self.find(name)
+    def make_persistent(self, uuid: str, xml: str = "") -> None:
+        """Define a transient VM, by default as it is running. So is a renamed one: libvirt would refuse the XML."""
+        domain = self.find(uuid)
         if domain is not None and not domain.isPersistent():
-            self.define(xml or self.xml(name))
+            fits = bool(xml) and parsed(xml).findtext("name") == domain.name()
+            self.define(xml if fits else self.xml(uuid))
 
-    def undefine(self, name: str) -> None:
-        self._departed.pop(name, None)
-        domain = self.find(name)
+    def undefine(self, uuid: str) -> None:
+        self._departed.pop(uuid, None)
+        domain = self.find(uuid)
         if domain is None or not domain.isPersistent():
             return
         virt = self._virt
@@ -216,13 +242,13 @@ class Session:
                 raise
             domain.undefineFlags(flags)
 
-    def start(self, name: str) -> None:
-        domain = self.need(name)
-        self._reach(domain, frozenset({State.RUNNING}), lambda: self._create(domain, name))
+    def start(self, uuid: str) -> None:
+        domain = self.need(uuid)
+        self._reach(domain, frozenset({State.RUNNING}), lambda: self._create(domain))
 
-    def _create(self, domain: Any, name: str) -> None:
+    def _create(self, domain: Any) -> None:
         if self._state(domain) is State.PAUSED:
-            raise HypervisorError(f"start {name}: it is paused here; it can be resumed")
+            raise HypervisorError(f"start {domain.name()}: it is paused here; it can be resumed")
         saved = domain.hasManagedSaveImage()
         domain.create()
         if saved and self._state(domain) is State.PAUSED:
@@ -233,41 +259,40 @@ class Session:
         if domain.state()[0] == self._virt.VIR_DOMAIN_PMSUSPENDED:
             domain.pMWakeup()
 
-    def pause(self, name: str) -> None:
-        domain = self.need(name)
-        silent = frozenset({State.PAUSED, State.OFF, State.CRASHED})
-        self._wake(domain)
-        self._reach(domain, silent, domain.suspend)
+    def pause(self, uuid: str) -> None:
+        if (domain := self.find(uuid)) is not None:
+            self._wake(domain)
+            self._reach(domain, frozenset({State.PAUSED, State.OFF, State.CRASHED}), domain.suspend)
 
-    def resume(self, name: str) -> None:
-        domain = self.need(name)
+    def resume(self, uuid: str) -> None:
+        domain = self.need(uuid)
         self._reach(domain, frozenset({State.RUNNING}), domain.resume)
 
-    def shutdown(self, name: str) -> None:
-        domain = self.need(name)
-        self._wake(domain)
-        self._reach(domain, frozenset({State.OFF}), domain.shutdown)
+    def shutdown(self, uuid: str) -> None:
+        if (domain := self.find(uuid)) is not None:
+            self._wake(domain)
+            self._reach(domain, frozenset({State.OFF}), domain.shutdown)
 
-    def destroy(self, name: str) -> None:
-        domain = self.find(name)
+    def destroy(self, uuid: str) -> None:
+        domain = self.find(uuid)
         if domain is not None and domain.isActive():
             self._reach(domain, frozenset({State.OFF}), domain.destroy)
 
-    def autostart_off(self, name: str) -> None:
-        domain = self.need(name)
+    def autostart_off(self, uuid: str) -> None:
+        domain = self.need(uuid)
         if domain.isPersistent() and domain.autostart():
             domain.setAutostart(0)
 
-    def settled(self, name: str) -> State:
+    def settled(self, uuid: str) -> State:
         """Return the VM's state after all earlier changes, such as a start: the query of its job waits for them."""
-        if self.migrates(name):
-            raise HypervisorError(f"inspect {name}: a migration of it is under way")
-        domain = self.find(name)
+        if self.migrates(uuid):
+            raise HypervisorError(f"inspect {self.need(uuid).name()}: a migration of it is under way")
+        domain = self.find(uuid)
         return State.OFF if domain is None else self._state(domain)
 
-    def migrates(self, name: str) -> bool:
+    def migrates(self, uuid: str) -> bool:
         """Return True if the VM is being migrated or saved: such a job does not keep other calls waiting."""
-        virt, domain = self._virt, self.find(name)
+        virt, domain = self._virt, self.find(uuid)
         try:
             job = {} if domain is None else domain.jobStats()
         except virt.libvirtError as error:
@@ -281,7 +306,7 @@ class Session:
         runs = job.get("type") in (virt.VIR_DOMAIN_JOB_BOUNDED, virt.VIR_DOMAIN_JOB_UNBOUNDED)
         return runs and job.get("operation") != virt.VIR_DOMAIN_JOB_OPERATION_BACKUP
 
-    def migrate(self, name: str, route: Route) -> None:
+    def migrate(self, uuid: str, route: Route) -> None:
         """Migrate on a separate connection: libvirtd takes five calls at once from each, and this one may take long."""
         connection = self._virt.open(self._uri)
         try:
@@ -289,12 +314,14 @@ class Session:
                 connection.setKeepAlive(KEEPALIVE_S, KEEPALIVE_TIMES)
             way = {self._virt.VIR_MIGRATE_PARAM_URI: route.memory} if route.memory else {}
             unsafe = self._virt.VIR_MIGRATE_UNSAFE if route.unsafe else 0
-            connection.lookupByName(name).migrateToURI3(route.uri, way, migration_flags(self._virt, route.uri) | unsafe)
+            connection.lookupByUUIDString(uuid).migrateToURI3(
+                route.uri, way, migration_flags(self._virt, route.uri) | unsafe
+            )
         finally:
             connection.close()
 
-    def abort(self, name: str) -> None:
-        self.need(name).abortJob()
+    def abort(self, uuid: str) -> None:
+        self.need(uuid).abortJob()
 
 
 def migration_flags(virt: Any, uri: str) -> int:

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.event_log.entries import Note
     from coroctl.daemon.hypervisor import interface as hypervisor
+    from coroctl.daemon.hypervisor.interface import Vm
     from coroctl.model import NodeId
 
 AGAIN_S = 1.0
@@ -72,15 +73,15 @@ STUCK = {
 """States in which a VM stands still because its definition says so (error_policy, on_crash): they need an operator."""
 
 
-def domain(one: hypervisor.Domain, definition: str = "") -> Domain:
+def domain(shown: hypervisor.Domain, definition: str = "") -> Domain:
     """Return the VM in the VM core's terms.
 
     libvirt shows a VM that is being migrated to this node as starting up at first, just like one that is being started.
     """
-    arriving = one.state is State.PAUSED and one.reason in ARRIVING
-    left = one.state is State.OFF and one.reason == MIGRATED
-    migrated = one.state is State.RUNNING and one.reason == MIGRATED
-    return Domain(one.name, one.uuid, SEEN[one.state], arriving, left, definition, migrated)
+    arriving = shown.state is State.PAUSED and shown.reason in ARRIVING
+    left = shown.state is State.OFF and shown.reason == MIGRATED
+    migrated = shown.state is State.RUNNING and shown.reason == MIGRATED
+    return Domain(shown.name, shown.uuid, SEEN[shown.state], arriving, left, definition, migrated, shown.transient)
 
 
 def _in_vain(error: HypervisorUnknown) -> str:
@@ -110,15 +111,19 @@ class NodeHypervisor:
         self._stop_s = stop_s
         self._store = DefinitionStore(self._driver, folder, note)
         self._watch = VmWatch(self._driver, self._store, self._tell)
-        self._told: tuple[events.Hypervisor | events.HypervisorGone | None, tuple[Notice, ...]] = None, ()
+        self._told_domains: events.Hypervisor | events.HypervisorGone | None = None
+        self._told_inspection = events.Inspected(())
         self._migrating: dict[str, bool] = {}
         """VMs that are being migrated to another node; False: the migration is to be aborted."""
         self._commands = Tasks()
         self._begun = False
         self._last: HypervisorEvent | None = None
         self._managed: frozenset[str] = frozenset()
+        self._vms: Mapping[str, ManagedVm] = {}
+        self._own: dict[str, ManagedVm] = {}
+        """The VMs that this node owns, by UUID."""
         self._switching: dict[str, asyncio.Task[None]] = {}
-        """Changes of autostart that are under way, or have failed on this connection."""
+        """Changes of autostart that are under way, or have failed on this connection, by UUID."""
 
     def begin(self) -> None:
         """Connect, and stay connected. Called as soon as there may be something to do with VMs."""
@@ -131,12 +136,15 @@ class NodeHypervisor:
         self._commands.begin(self._carry_out(command))
 
     async def read(self, name: str) -> DomainRead:
-        """Return a VM as it is now, with its definition. Raises HypervisorError or HypervisorUnknown.
+        """Return the VM that has this name, with its definition. Raises HypervisorError or HypervisorUnknown.
 
         Of a VM that is not managed yet only the XML is read; the rest follows its adoption as a change (M7).
         """
-        text = await self._watch.refresh(name) if self._watch.is_managed(name) else await self._driver.xml(name)
-        found = self._shown(name)
+        named = await self._driver.named(name)
+        if named is None:
+            raise HypervisorError(f"read {name}: is not defined here")
+        text = await self._watch.refresh(name) if self._is_managed(named) else await self._driver.xml(named)
+        found = self._shown(named)
         if text is None or found is None:
             raise HypervisorError(f"read {name}: it is not defined here, or only since a moment ago")
         return DomainRead(0, domain(found), text, found.memory_mib)
@@ -157,11 +165,22 @@ class NodeHypervisor:
         """Set the VMs that this node owns: nothing but corolistener may start them."""
         self._managed = names
         self._watch.set_own(names)
-        self._switch_autostart_off()
+        self._find_own()
 
     def knows(self, vms: Mapping[str, ManagedVm]) -> None:
         """Set all VMs of the inventory."""
+        self._vms = vms
         self._watch.set_inventory(vms)
+        self._find_own()
+
+    def _find_own(self) -> None:
+        self._own = {vm.uuid: vm for name in self._managed if (vm := self._vms.get(name)) is not None}
+        self._switch_autostart_off()
+
+    def _is_managed(self, shown: hypervisor.Domain) -> bool:
+        """Return True if the inventory has this very VM under this name."""
+        vm = self._vms.get(shown.name)
+        return vm is not None and vm.uuid == shown.uuid
 
     async def close(self) -> None:
         """Disconnect. VMs stay as they are (M5); commands under way end by themselves, without an event."""
@@ -179,50 +198,59 @@ class NodeHypervisor:
                 self._note("no-hypervisor", why=why, cause="lost" if isinstance(before, DomainList) else "absent")
             case DomainList(domains, free_mib):
                 if not isinstance(before, DomainList):
-                    self._switching = {name: task for name, task in self._switching.items() if not task.done()}
+                    self._switching = {uuid: task for uuid, task in self._switching.items() if not task.done()}
                     self._note("hypervisor", machines=len(domains), free_mib=free_mib)
                 self._switch_autostart_off()
         self._tell()
 
-    def _shown(self, name: str) -> hypervisor.Domain | None:
-        shown = self._last.domains if isinstance(self._last, DomainList) else ()
-        return next((one for one in shown if one.name == name), None)
+    def _domains(self) -> tuple[hypervisor.Domain, ...]:
+        return self._last.domains if isinstance(self._last, DomainList) else ()
+
+    def _shown(self, vm: Vm) -> hypervisor.Domain | None:
+        return next((shown for shown in self._domains() if shown.uuid == vm.uuid), None)
 
     def _tell(self) -> None:
         """Notify the VM core of the VMs and of the warnings, as far as they have changed."""
         if self._last is None:
             return
-        shown: events.Hypervisor | events.HypervisorGone = events.HypervisorGone()
-        stuck: list[Notice] = []
+        domains: events.Hypervisor | events.HypervisorGone = events.HypervisorGone()
         if isinstance(self._last, DomainList):
-            domains, texts = self._last.domains, self._watch.definitions
-            shown = events.Hypervisor(
-                tuple(domain(one, texts.get(one.name, "")) for one in domains), self._last.free_mib
-            )
-            own = (one for one in domains if one.name in self._managed)
-            stuck = [Notice(one.name, why) for one in own if (why := STUCK.get((one.state, one.reason)))]
-        before, self._told = self._told, (shown, (*stuck, *self._watch.warnings()))
-        if shown != before[0]:
-            self._post_event(shown)
-        if self._told[1] != before[1]:
-            self._post_event(events.Inspected(self._told[1]))
+            described = tuple(domain(shown, self._definition(shown)) for shown in self._last.domains)
+            domains = events.Hypervisor(described, self._last.free_mib)
+        if domains != self._told_domains:
+            self._told_domains = domains
+            self._post_event(domains)
+        inspection = events.Inspected((*self._stuck(), *self._watch.warnings()), self._watch.lacking)
+        if inspection != self._told_inspection:
+            self._told_inspection = inspection
+            self._post_event(inspection)
+
+    def _definition(self, shown: hypervisor.Domain) -> str:
+        return self._watch.definitions.get(shown.name, "") if self._is_managed(shown) else ""
+
+    def _stuck(self) -> list[Notice]:
+        return [
+            Notice(self._own[shown.uuid].name, why)
+            for shown in self._domains()
+            if shown.uuid in self._own and (why := STUCK.get((shown.state, shown.reason)))
+        ]
 
     def _switch_autostart_off(self) -> None:
         """Keep libvirtd from starting this node's VMs at boot: another node may own them by then."""
-        if isinstance(self._last, DomainList):
-            for name in self._managed & {one.name for one in self._last.domains if one.autostart}:
-                if name not in self._switching:
-                    self._switching[name] = asyncio.get_running_loop().create_task(self._autostart_off(name))
+        for shown in self._domains():
+            if shown.autostart and shown.uuid in self._own and shown.uuid not in self._switching:
+                switch = self._autostart_off(self._own[shown.uuid], shown.name)
+                self._switching[shown.uuid] = asyncio.get_running_loop().create_task(switch)
 
-    async def _autostart_off(self, name: str) -> None:
+    async def _autostart_off(self, vm: ManagedVm, name_here: str) -> None:
         try:
-            await self._driver.autostart_off(name)
+            await self._driver.autostart_off(vm)
         except (HypervisorError, HypervisorUnknown) as error:
-            text = f"libvirtd starts it when this node boots: virsh autostart --disable {name}"
-            self._note("machine-autostart", machine=name, text=text, why=str(error))
+            text = f"libvirtd starts it when this node boots: virsh autostart --disable {name_here}"
+            self._note("machine-autostart", machine=vm.name, text=text, why=str(error))
         else:
-            self._note("machine-autostart-off", machine=name)
-            del self._switching[name]
+            self._note("machine-autostart-off", machine=vm.name)
+            del self._switching[vm.uuid]
 
     # Commands
 
@@ -246,26 +274,26 @@ class NodeHypervisor:
             raise  # it was never sent, and nothing is known of VMs here (HypervisorGone)
         except (HypervisorError, HypervisorUnknown) as error:
             # Refused or not: an earlier request, maybe of a former incarnation of this daemon, may still succeed.
-            if await self._settled(vm.name) not in REACHED[command]:
+            if await self._settled(vm) not in REACHED[command]:
                 raise HypervisorError(_in_vain(error) if isinstance(error, HypervisorUnknown) else str(error)) from None
-        if command is VmCommand.STOP and not ((found := self._shown(vm.name)) and domain(found).left):
+        if command is VmCommand.STOP and not ((found := self._shown(vm)) and domain(found).left):
             await self._watch.refresh(vm.name)  # what the guest wrote last must reach the next owner
 
     async def _ask(self, command: VmCommand, vm: ManagedVm) -> None:
-        hypervisor, name = self._driver, vm.name
+        hypervisor = self._driver
         match command:
             case VmCommand.START:
                 await self._define(vm)
-                await hypervisor.start(name)
+                await hypervisor.start(vm)
             case VmCommand.DEFINE:
                 await self._define(vm)
             case VmCommand.STOP:
-                await self._stop(name)
+                await self._stop(vm)
             case VmCommand.PAUSE:
-                if name in self._migrating:
-                    self._migrating[name] = False
-                    await hypervisor.abort(name)
-                await hypervisor.pause(name)
+                if vm.name in self._migrating:
+                    self._migrating[vm.name] = False
+                    await hypervisor.abort(vm)
+                await hypervisor.pause(vm)
             case VmCommand.RESUME:
                 await self._resume(vm)
             case VmCommand.DESTROY:
@@ -279,44 +307,44 @@ class NodeHypervisor:
 
     async def _define(self, vm: ManagedVm) -> None:
         await self._store.install(vm)
-        await self._driver.autostart_off(vm.name)
+        await self._driver.autostart_off(vm)
 
-    async def _stop(self, name: str) -> None:
-        await self._store.make_persistent(name)
-        await self._driver.stop(name, self._stop_s())
-        if await self._settled(name) is not State.OFF:
-            raise HypervisorError(f"stop {name}: a start of it was under way, and has succeeded")
+    async def _stop(self, vm: ManagedVm) -> None:
+        await self._store.make_persistent(vm, xml_of(vm.xml))
+        await self._driver.stop(vm, self._stop_s())
+        if await self._settled(vm) is not State.OFF:
+            raise HypervisorError(f"stop {vm.name}: a start of it was under way, and has succeeded")
 
     async def _destroy(self, vm: ManagedVm) -> None:
         with contextlib.suppress(HypervisorError):  # nothing may keep a VM running that another node owns
-            await self._store.make_persistent(vm.name)
-        await self._driver.destroy(vm.name)
+            await self._store.make_persistent(vm)
+        await self._driver.destroy(vm)
         await self._store.remove(vm)
         self._watch.forget(vm.name)
 
     async def _undefine(self, vm: ManagedVm) -> None:
         """Remove a VM that is off. One that an operator starts meanwhile runs on, and stays defined."""
         started = HypervisorError(f"undefine {vm.name}: it has been started meanwhile")
-        if await self._settled(vm.name) is not State.OFF:
+        if await self._settled(vm) is not State.OFF:
             raise started
         await self._store.remove(vm)
-        if await self._settled(vm.name) is not State.OFF:
+        if await self._settled(vm) is not State.OFF:
             # It is transient now, and would lose its TPM state when it stops.
-            await self._store.make_persistent(vm.name)
+            await self._store.make_persistent(vm)
             raise started
         self._watch.forget(vm.name)
 
     async def _resume(self, vm: ManagedVm) -> None:
         while not self._migrating.get(vm.name, True):  # at its end, the aborted migration pauses the VM again
             await asyncio.sleep(AGAIN_S)
-        await self._settled(vm.name)
+        await self._settled(vm)
         if vm.seen is Seen.LEFT:
             await self._store.arrived(vm)
-        await self._driver.resume(vm.name)
+        await self._driver.resume(vm)
         if vm.seen is Seen.LEFT:
             with contextlib.suppress(HypervisorError, HypervisorUnknown):
                 # Without --persistent, virsh migrate leaves the definition behind.
-                await self._store.make_persistent(vm.name, xml_of(vm.xml))
+                await self._store.make_persistent(vm, xml_of(vm.xml))
                 # qemu writes the NVRAM only now. What was read before must not replace the inventory's copy.
                 await self._watch.refresh(vm.name)
 
@@ -326,21 +354,21 @@ class NodeHypervisor:
             route = await self._route(vm.to)
             async with self._store.migrating(vm):
                 if wanted := self._migrating[vm.name]:
-                    await self._driver.migrate(vm.name, route)
+                    await self._driver.migrate(vm, route)
         except (HypervisorError, HypervisorUnknown):
             if not self._migrating[vm.name]:
                 # When a migration fails, libvirt resumes the VM, even if it was paused meanwhile.
-                await self._driver.pause(vm.name)
+                await self._driver.pause(vm)
             raise
         finally:
             del self._migrating[vm.name]
         if not wanted:
             raise HypervisorError(f"migrate {vm.name}: it was to be paused meanwhile")
 
-    async def _settled(self, name: str) -> State:
+    async def _settled(self, vm: Vm) -> State:
         """Return the VM's state when nothing is under way any more. Wait as long as it cannot be known."""
         while True:
             try:
-                return await self._driver.settled(name)
+                return await self._driver.settled(vm)
             except (HypervisorError, HypervisorUnknown):
                 await asyncio.sleep(AGAIN_S)

@@ -78,9 +78,6 @@ class VmWatch:
             self._tasks.begin(self._follow_own())
             self._tasks.begin(self._follow_others())
 
-    def is_managed(self, name: str) -> bool:
-        return name in self._vms
-
     async def close(self) -> None:
         await self._tasks.close()
         self._thread.end()

@@ -38,24 +38,25 @@ class CutOff:
         """It tells nothing of definitions."""
 
     change = look
+    named = look
 
-    async def migrate(self, _name: str, _route: Route) -> None:
+    async def migrate(self, _vm: ManagedVm, _route: Route) -> None:
         self.migrates.set()
         await self.gives_up.wait()
         self.state = State.RUNNING
         raise HypervisorError("the other node does not answer")
 
-    async def abort(self, _name: str) -> None:
+    async def abort(self, _vm: ManagedVm) -> None:
         """It has not ended when the driver waits no longer."""
 
-    async def settled(self, _name: str) -> State:
+    async def settled(self, _vm: ManagedVm) -> State:
         await self.gives_up.wait()
         return self.state
 
-    async def pause(self, _name: str) -> None:
+    async def pause(self, _vm: ManagedVm) -> None:
         await self._change(State.PAUSED)
 
-    async def resume(self, _name: str) -> None:
+    async def resume(self, _vm: ManagedVm) -> None:
         await self._change(State.RUNNING)
 
     async def _change(self, state: State) -> None:

@@ -42,7 +42,13 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.thorough, needs_libvirt]
 
 URI = "test:///default"
-XML = "<domain type='test'><name>{}</name><memory unit='MiB'>32</memory><os><type>hvm</type></os></domain>"
+XML = (
+    "<domain type='test'><name>{0.name}</name><uuid>{0.uuid}</uuid><memory unit='MiB'>32</memory>"
+    "<os><type>hvm</type></os></domain>"
+)
+VM1 = Domain("vm1", "00000000-0000-0000-0000-000000000001", State.OFF)
+VM2 = Domain("vm2", "00000000-0000-0000-0000-000000000002", State.OFF)
+NOBODY = Domain("nobody", "00000000-0000-0000-0000-000000000003", State.OFF)
 
 
 class Heard:
@@ -95,11 +101,11 @@ async def connected(uri: str = URI) -> AsyncIterator[tuple[Libvirt, Heard]]:
 async def one_machine() -> AsyncIterator[tuple[Libvirt, Heard]]:
     """It is called vm1, and is gone afterwards: the test driver's machines are the process's."""
     async with connected() as (hypervisor, heard):
-        await hypervisor.define("vm1", XML.format("vm1"))
+        await hypervisor.define(VM1, XML.format(VM1))
         try:
             yield hypervisor, heard
         finally:
-            await hypervisor.destroy("vm1")
+            await hypervisor.destroy(VM1)
             libvirt.open(URI).lookupByName("vm1").undefine()
 
 
@@ -113,17 +119,17 @@ async def test_each_verb_leads_to_its_state_and_may_be_said_twice() -> None:
             (hypervisor.pause, State.OFF),
         ):
             for _ in range(2):
-                await verb("vm1")
+                await verb(VM1)
                 assert heard.states()["vm1"] is state
 
 
 async def test_what_somebody_else_does_is_told() -> None:
     async with one_machine() as (hypervisor, heard):
-        await hypervisor.start("vm1")
+        await hypervisor.start(VM1)
         other = libvirt.open(URI)
         other.lookupByName("vm1").suspend()
         await heard.wait(State.PAUSED, "vm1")
-        other.defineXML(XML.format("vm2"))
+        other.defineXML(XML.format(VM2))
         await heard.wait(State.OFF, "vm2")
         other.lookupByName("vm2").undefine()
         await heard._until(lambda: "vm2" not in heard.states(), "vm2 to be gone")
@@ -132,9 +138,9 @@ async def test_what_somebody_else_does_is_told() -> None:
 
 async def test_the_same_picture_is_not_told_twice() -> None:
     async with one_machine() as (hypervisor, heard):
-        await hypervisor.start("vm1")
+        await hypervisor.start(VM1)
         told = len(heard.all)
-        await hypervisor.start("vm1")
+        await hypervisor.start(VM1)
         assert len(heard.all) == told
 
 
@@ -142,8 +148,8 @@ async def test_a_slow_reading_does_not_replace_the_result_of_a_later_call(monkey
     has_read, may_return = threading.Event(), threading.Event()
     read = Session.read
 
-    def slowly(session, name):
-        found = read(session, name)
+    def slowly(session, uuid):
+        found = read(session, uuid)
         if not has_read.is_set():
             has_read.set()
             assert may_return.wait(100)
@@ -152,7 +158,7 @@ async def test_a_slow_reading_does_not_replace_the_result_of_a_later_call(monkey
     monkeypatch.setattr(Session, "read", slowly)
     async with one_machine() as (hypervisor, heard):
         assert await asyncio.to_thread(has_read.wait, 100)
-        await hypervisor.start("vm1")
+        await hypervisor.start(VM1)
         told = len(heard.all)
         libvirt.open(URI).lookupByName("vm1").suspend()
         may_return.set()
@@ -169,8 +175,12 @@ async def test_a_change_that_overtakes_the_result_of_a_call_is_not_lost(monkeypa
 
         async def overtaken(*arguments):
             found = await call(*arguments)
+            ended = next(hypervisor._numbers)
             other.lookupByName("vm1").create()
-            await heard.wait(State.RUNNING, "vm1")
+            # A reading that began before the call's own may show the start too, but it does not overtake the result.
+            async with asyncio.timeout(100):
+                while hypervisor._newest.get(VM1.uuid, 0) < ended or heard.states()["vm1"] is not State.RUNNING:
+                    await hypervisor._shown.wait()
             if reconnects:
                 hypervisor._end(hypervisor._generation, "lost")
                 await heard.gone("lost")
@@ -179,16 +189,16 @@ async def test_a_change_that_overtakes_the_result_of_a_call_is_not_lost(monkeypa
 
         with monkeypatch.context() as patch:
             patch.setattr(hypervisor, "_call", overtaken)
-            await getattr(hypervisor, verb)("vm1")
+            await getattr(hypervisor, verb)(VM1)
         assert heard.states()["vm1"] is State.RUNNING
 
 
 async def test_a_vm_with_an_event_during_every_reading_is_still_reported(monkeypatch):
     read = Session.read
 
-    def disturbed(session, name):
-        session._changed(name)
-        return read(session, name)
+    def disturbed(session, uuid):
+        session._changed(uuid)
+        return read(session, uuid)
 
     async with one_machine() as (_, heard):
         await heard.wait(State.OFF, "vm1")
@@ -201,31 +211,33 @@ async def test_a_vm_with_an_event_during_every_reading_is_still_reported(monkeyp
 async def test_refusals_say_why_in_words() -> None:
     async with one_machine() as (hypervisor, _):
         with pytest.raises(HypervisorError, match=r"^start nobody: is not defined here \("):
-            await hypervisor.start("nobody")
-        await hypervisor.start("vm1")
-        await hypervisor.pause("vm1")
+            await hypervisor.start(NOBODY)
+        await hypervisor.start(VM1)
+        await hypervisor.pause(VM1)
         with pytest.raises(HypervisorError, match="it is paused here; it can be resumed"):
-            await hypervisor.start("vm1")
+            await hypervisor.start(VM1)
         with pytest.raises(HypervisorError, match="XML"):
-            await hypervisor.define("vm2", "<domain")
+            await hypervisor.define(VM2, "<domain")
 
 
 async def test_what_is_gone_already_is_destroyed_and_undefined() -> None:
     async with one_machine() as (hypervisor, _):
-        await hypervisor.destroy("nobody")
-        await hypervisor.undefine("nobody")
+        await hypervisor.destroy(NOBODY)
+        await hypervisor.undefine(NOBODY)
+        await hypervisor.pause(NOBODY)
+        await hypervisor.stop(NOBODY, grace_s=1000)
 
 
 async def test_autostart_is_switched_off() -> None:
     async with one_machine() as (hypervisor, heard):
         other = libvirt.open(URI)
         other.lookupByName("vm1").setAutostart(1)
-        await hypervisor.start("vm1")
+        await hypervisor.start(VM1)
         assert autostart(heard) is True
         last = heard.all[-1]
         assert isinstance(last, DomainList)
         assert [one.name for one in last.domains if one.autostart] == ["vm1"]
-        await hypervisor.autostart_off("vm1")
+        await hypervisor.autostart_off(VM1)
         assert autostart(heard) is False
         other.close()
 
@@ -238,16 +250,45 @@ def autostart(heard: Heard) -> bool:
 
 async def test_a_machine_that_obeys_is_stopped_within_its_grace() -> None:
     async with one_machine() as (hypervisor, heard):
-        await hypervisor.start("vm1")
-        await asyncio.wait_for(hypervisor.stop("vm1", grace_s=1000), 100)
+        await hypervisor.start(VM1)
+        await asyncio.wait_for(hypervisor.stop(VM1, grace_s=1000), 100)
         await heard.wait(State.OFF, "vm1")
+
+
+@pytest.mark.parametrize("is_refused", [False, True], ids=["missed", "refused"])
+async def test_a_guest_that_is_still_booting_is_asked_again(monkeypatch, is_refused):
+    shutdown = libvirt.virDomain.shutdown
+    requests = []
+
+    def booting(domain):
+        requests.append(domain.name())
+        if len(requests) == 3:
+            shutdown(domain)
+        elif is_refused:
+            raise libvirt.libvirtError("Guest agent is not responding")
+
+    monkeypatch.setattr(libvirt.virDomain, "shutdown", booting)
+    monkeypatch.setattr(libvirt_driver, "ASK_AGAIN_S", 0.01)
+    async with one_machine() as (hypervisor, _):
+        await hypervisor.start(VM1)
+        await asyncio.wait_for(hypervisor.stop(VM1, grace_s=1000), 100)
+        assert requests == ["vm1"] * 3
+        assert (await hypervisor.named("vm1")).reason == "shutdown"
+
+
+async def test_a_paused_guest_is_not_waited_for() -> None:
+    async with one_machine() as (hypervisor, heard):
+        await hypervisor.start(VM1)
+        await hypervisor.pause(VM1)
+        await asyncio.wait_for(hypervisor.stop(VM1, grace_s=1000), 100)
+        assert heard.states()["vm1"] is State.OFF
 
 
 async def test_without_a_libvirtd_it_is_gone_and_says_so(tmp_path: Path) -> None:
     async with connected(f"qemu+unix:///system?socket={tmp_path}/nobody") as (hypervisor, heard):
         await heard.gone("libvirtd is not running")
         with pytest.raises(HypervisorAway, match=r"^start vm1: libvirtd is not running"):
-            await hypervisor.start("vm1")
+            await hypervisor.start(VM1)
         assert len(heard.all) == 1
 
 
@@ -271,7 +312,7 @@ async def test_a_daemon_without_the_library_runs_and_says_what_is_missing(monkey
     async with connected() as (hypervisor, heard):
         await heard.gone("libvirt-python is not installed")
         with pytest.raises(HypervisorAway, match=r"pip install libvirt-python"):
-            await hypervisor.pause("vm1")
+            await hypervisor.pause(VM1)
 
 
 def test_qemu_is_counted_by_its_processes() -> None:
@@ -309,7 +350,7 @@ def test_memory_is_what_is_left_of_all_promises(tmp_path: Path) -> None:
 
 
 def test_a_connection_is_not_closed_under_a_call(monkeypatch: pytest.MonkeyPatch) -> None:
-    session = Session(URI, lambda _name: None, lambda _why: None)
+    session = Session(URI, lambda _uuid: None, lambda _why: None)
     closing, look_up = threading.Thread(target=session.close), libvirt.virConnect.lookupByName
 
     def while_closing(connection: object, name: str) -> object:
@@ -318,7 +359,7 @@ def test_a_connection_is_not_closed_under_a_call(monkeypatch: pytest.MonkeyPatch
         return look_up(connection, name)
 
     monkeypatch.setattr(session._connection, "lookupByName", partial(while_closing, session._connection))
-    assert session.read("test") is not None
+    assert session.read_named("test") is not None
     closing.join()
     with pytest.raises(libvirt.libvirtError):
         session.read_all()

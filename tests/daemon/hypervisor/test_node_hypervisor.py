@@ -34,6 +34,8 @@ pytestmark = [pytest.mark.thorough, needs_libvirt]
 
 URI = "test:///default"
 UUID = "00000000-0000-0000-0000-000000000001"
+TEST_UUID = "6695eb01-f6a4-8304-79aa-97f2502e193f"
+"""Of the VM "test", which the test driver always has."""
 XML = (
     f"<domain type='test'><name>{{}}</name><uuid>{UUID}</uuid><memory>32768</memory><os><type>hvm</type></os></domain>"
 )
@@ -193,7 +195,7 @@ async def test_a_machine_is_read_as_it_is() -> None:
         side.begin()
         await received.until(lambda: received.seen("test"))
         found = await side.read("test")
-        assert found.domain == Domain("test", "6695eb01-f6a4-8304-79aa-97f2502e193f", Seen.RUNNING)
+        assert found.domain == Domain("test", TEST_UUID, Seen.RUNNING)
         assert "<name>test</name>" in found.xml
         assert found.memory_mib == 8192
         with pytest.raises(HypervisorError, match="read nobody: is not defined here"):
@@ -208,6 +210,7 @@ async def test_autostart_is_switched_off_for_what_is_managed_and_for_nothing_els
         for name in ("vm1", "test"):
             other.lookupByName(name).setAutostart(1)
         await ordered(side, received, VmCommand.PAUSE, vm1)
+        side.knows({"vm1": vm1})
         side.manages(frozenset({"vm1"}))
         await received.until(lambda: received.noted("machine-autostart-off machine=vm1"))
         assert [other.lookupByName(name).autostart() for name in ("vm1", "test")] == [0, 1]
@@ -317,10 +320,11 @@ async def test_a_guest_that_needs_an_operator_is_a_warning(
 ) -> None:
     monkeypatch.setattr(libvirt.virDomain, "state", lambda _: [getattr(libvirt, name) for name in state])
     async with connected() as (side, received):
+        side.knows({"test": ManagedVm("test", TEST_UUID, "<domain/>", NodeId(1))})
         side.manages(frozenset({"test"}))
         side.begin()
         found = await received.until(lambda: [one for one in received.events if isinstance(one, Inspected)])
-        ((notice,),) = found[0]
+        (notice,) = found[0].warnings
         assert (notice.name, received.seen("test")) == ("test", Seen.PAUSED)
         assert warning in notice.text
 
@@ -385,14 +389,6 @@ async def test_the_last_copy_of_deleted_state_is_archived_before_a_start(with_nv
         assert not nvram.exists()  # deleting the file is how an operator resets the firmware's settings
 
 
-async def test_another_vm_of_the_same_name_is_not_started(vm1: ManagedVm) -> None:
-    async with connected() as (side, received):
-        side.begin()
-        await ordered(side, received, VmCommand.DEFINE, vm1)
-        failed = await ordered(side, received, VmCommand.START, vm1._replace(uuid="another"))
-        assert failed == Failed(7, "define vm1: another VM of that name is defined here")
-
-
 async def test_a_suspended_guest_is_woken_up_to_be_paused(vm1: ManagedVm, monkeypatch: pytest.MonkeyPatch) -> None:
     """libvirt's test driver has no such state, so these two calls stand in for it."""
     async with connected() as (side, received):
@@ -431,4 +427,4 @@ def test_only_a_definite_answer_settles_a_vm(job: str, waits: bool, monkeypatch:
         contextlib.closing(session),
         pytest.raises((HypervisorError, libvirt.libvirtError)) if waits else contextlib.nullcontext(),
     ):
-        assert session.settled("test").value == "running"
+        assert session.settled(TEST_UUID).value == "running"

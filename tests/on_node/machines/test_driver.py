@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
 NAME = "vm1"
 UUID = str(uuid.uuid5(uuid.NAMESPACE_DNS, NAME))
+VM = ManagedVm(NAME, UUID, xml(NAME), NodeId(1))
 STATE = Path("/var/lib/corolistener")
 THERE = Route("qemu+tcp://node2/system", 60)
 WRITTEN = Path(WRITES) / NAME
@@ -75,8 +76,8 @@ async def running() -> AsyncIterator[Node]:
     node = Node()
     try:
         with contextlib.suppress(HypervisorError):  # unless the test before has left it paused
-            await node.hypervisor.resume(NAME)
-        await node.hypervisor.start(NAME)
+            await node.hypervisor.resume(VM)
+        await node.hypervisor.start(VM)
         yield node
     finally:
         await node.hypervisor.close()
@@ -116,12 +117,12 @@ def goes_on() -> None:
 async def test_a_paused_guest_is_silent_and_goes_on_where_it_was() -> None:
     async with running() as node:
         goes_on()
-        await node.hypervisor.pause(NAME)
+        await node.hypervisor.pause(VM)
         at = counted()
         assert node.state() is State.PAUSED
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(node.until(lambda: counted() != at), 0.5)
-        await node.hypervisor.resume(NAME)
+        await node.hypervisor.resume(VM)
         until(lambda: counted() > at, 60, "the guest to go on")
         assert counted() < at + 100
 
@@ -131,10 +132,10 @@ async def test_a_machine_that_does_not_hear_is_stopped_all_the_same() -> None:
     subprocess.run(["virsh", "destroy", NAME], check=False)
     subprocess.run(["virsh", "define", "/dev/stdin"], input=xml(NAME, shutdown_s=None), text=True, check=True)
     async with running() as node:
-        await node.hypervisor.stop(NAME, grace_s=0.3)
+        await node.hypervisor.stop(VM, grace_s=0.3)
         must_hold(NAME not in {one.name for one in qemu_processes.running()}, "a stopped VM still runs")
         assert node.state() is State.OFF
-        await node.hypervisor.start(NAME)
+        await node.hypervisor.start(VM)
         goes_on()
 
 
@@ -144,7 +145,7 @@ async def test_a_managed_save_is_restored() -> None:
         subprocess.run(["virsh", "managedsave", NAME], check=True)
         await node.until(lambda: node.state() is State.OFF)
         WRITTEN.write_bytes(b"")
-        await node.hypervisor.start(NAME)
+        await node.hypervisor.start(VM)
         until(lambda: counted() > 0, 60, "the guest to count")
         assert not WRITTEN.read_bytes().startswith(b"00000001\n")
 
@@ -153,7 +154,7 @@ async def test_a_killed_qemu_is_an_event() -> None:
     async with running() as node:
         os.kill(qemu(), signal.SIGKILL)
         await node.until(lambda: node.state() is State.OFF)
-        await node.hypervisor.start(NAME)
+        await node.hypervisor.start(VM)
 
 
 async def test_a_killed_libvirtd_leaves_machines_and_count_alone() -> None:
@@ -165,8 +166,8 @@ async def test_a_killed_libvirtd_leaves_machines_and_count_alone() -> None:
         assert qemu_processes.Qemu(pid, NAME) in qemu_processes.running()
         goes_on()
         await node.until(lambda: node.state() is State.RUNNING)
-        await node.hypervisor.pause(NAME)
-        await node.hypervisor.resume(NAME)
+        await node.hypervisor.pause(VM)
+        await node.hypervisor.resume(VM)
 
 
 async def test_a_frozen_libvirtd_makes_the_outcome_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -175,14 +176,14 @@ async def test_a_frozen_libvirtd_makes_the_outcome_unknown(monkeypatch: pytest.M
     async with running() as node:
         os.kill(libvirtd()[0], signal.SIGSTOP)
         with pytest.raises(HypervisorUnknown, match=r"^pause vm1: libvirtd has not answered within 0.5 s"):
-            await node.hypervisor.pause(NAME)
+            await node.hypervisor.pause(VM)
         await node.until(lambda: isinstance(node.told[-1], Gone))
         assert len(qemu_processes.running()) > 0
         monkeypatch.undo()  # a busy libvirtd may need more than half a second
         os.kill(libvirtd()[0], signal.SIGCONT)
         # It is carried out late, which is why the outcome was unknown.
         await node.until(lambda: node.state() is State.PAUSED)
-        await node.hypervisor.resume(NAME)
+        await node.hypervisor.resume(VM)
 
 
 async def test_a_frozen_qemu_holds_up_nobody_else(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -190,26 +191,28 @@ async def test_a_frozen_qemu_holds_up_nobody_else(monkeypatch: pytest.MonkeyPatc
     async with running() as node:
         os.kill(qemu(), signal.SIGSTOP)
         with pytest.raises(HypervisorUnknown):
-            await node.hypervisor.pause(NAME)
-        await node.hypervisor.define(NAME, Path(f"/etc/libvirt/qemu/{NAME}.xml").read_text())
+            await node.hypervisor.pause(VM)
+        other = ManagedVm("other", str(uuid.uuid5(uuid.NAMESPACE_DNS, "other")), xml("other"), NodeId(1))
+        await node.hypervisor.define(other, other.xml)
+        await node.hypervisor.undefine(other)
         with pytest.raises(HypervisorError, match="not started, because libvirtd is still busy with: pause vm1"):
-            await node.hypervisor.pause(NAME)
+            await node.hypervisor.pause(VM)
         assert not any(isinstance(one, Gone) for one in node.told)
         os.kill(qemu(), signal.SIGCONT)
         await node.until(lambda: node.state() is State.PAUSED)
-        await node.hypervisor.resume(NAME)
+        await node.hypervisor.resume(VM)
         goes_on()
 
 
 async def test_a_machine_is_undefined_with_all_that_was_saved() -> None:
     async with running() as node:
-        definition = await node.hypervisor.xml(NAME)
+        definition = await node.hypervisor.xml(VM)
         subprocess.run(["virsh", "managedsave", NAME], check=True)
-        await node.hypervisor.undefine(NAME)
+        await node.hypervisor.undefine(VM)
         assert node.state() is None
         assert not list(Path("/var/lib/libvirt/qemu/save").iterdir())
-        await node.hypervisor.define(NAME, definition)
-        await node.hypervisor.start(NAME)
+        await node.hypervisor.define(VM, definition)
+        await node.hypervisor.start(VM)
 
 
 def unheard(name: str, /, **details: Value) -> None:
@@ -225,7 +228,7 @@ async def ordered(node: Node, command: VmCommand, timeout_s: float = 30) -> even
     ends: asyncio.Queue[events.Event] = asyncio.Queue()
     orders = NodeHypervisor(ends.put_nowait, unheard, there, lambda: 60, STATE, lambda _: node.hypervisor)
     try:
-        definition = await node.hypervisor.xml(NAME) if command is VmCommand.MIGRATE else xml(NAME)
+        definition = await node.hypervisor.xml(VM) if command is VmCommand.MIGRATE else xml(NAME)
         orders.give(Command(7, command, ManagedVm(NAME, UUID, definition, NodeId(1), to=NodeId(2))))
         return await asyncio.wait_for(ends.get(), timeout_s)
     finally:
@@ -248,11 +251,11 @@ async def test_the_estates_orders_are_carried_out() -> None:
 async def test_a_start_that_may_still_succeed_has_not_failed(monkeypatch: pytest.MonkeyPatch) -> None:
     """It takes longer than it was given: until it has ended, nobody may start the machine elsewhere."""
     async with running() as node:
-        await node.hypervisor.destroy(NAME)
+        await node.hypervisor.destroy(VM)
         monkeypatch.setattr(libvirt_driver, "START_S", 0.01)
         before = len(qemu_processes.running())
         with pytest.raises(HypervisorUnknown, match=r"^start vm1: .* it may still happen$"):
-            await node.hypervisor.start(NAME)
+            await node.hypervisor.start(VM)
         assert await ordered(node, VmCommand.DESTROY) == events.Done(7)
         assert await ordered(node, VmCommand.START) == events.Done(7)
         assert node.state() is State.RUNNING
@@ -291,7 +294,7 @@ async def test_it_is_copied_running_and_waits_there_until_it_is_resumed() -> Non
 async def test_a_move_to_nowhere_leaves_it_here() -> None:
     async with running() as node:
         with pytest.raises((HypervisorError, HypervisorUnknown), match="migrate vm1"):
-            await node.hypervisor.migrate(NAME, Route("qemu+tcp://10.255.255.1/system", 60))
+            await node.hypervisor.migrate(VM, Route("qemu+tcp://10.255.255.1/system", 60))
         assert node.state() is State.RUNNING
         goes_on()
 
@@ -300,7 +303,7 @@ async def test_a_move_to_nowhere_leaves_it_here() -> None:
 async def grown() -> AsyncIterator[Node]:
     """The machine with 2 GiB of nothing, which take some seconds to be copied at this bandwidth."""
     async with running() as node:
-        definition = await node.hypervisor.xml(NAME)
+        definition = await node.hypervisor.xml(VM)
         large = definition.replace("2048</", "2097152</")
         assert large != definition
         try:
@@ -313,9 +316,9 @@ async def grown() -> AsyncIterator[Node]:
 
 async def begin_with(node: Node, definition: str) -> None:
     """Start the VM anew, as another definition says."""
-    await node.hypervisor.destroy(NAME)
-    await node.hypervisor.define(NAME, definition)
-    await node.hypervisor.start(NAME)
+    await node.hypervisor.destroy(VM)
+    await node.hypervisor.define(VM, definition)
+    await node.hypervisor.start(VM)
 
 
 async def begun() -> None:
@@ -328,7 +331,7 @@ async def begun() -> None:
 async def test_a_migration_that_takes_too_long_is_aborted() -> None:
     async with grown() as node:
         with pytest.raises(HypervisorError, match=r"^migrate vm1: aborted, it had not arrived in 1 s$"):
-            await node.hypervisor.migrate(NAME, THERE._replace(limit_s=1))
+            await node.hypervisor.migrate(VM, THERE._replace(limit_s=1))
         assert node.state() is State.RUNNING
         assert NAME not in on_the_other("list", "--name").split()
         goes_on()
@@ -341,7 +344,7 @@ async def test_a_pause_does_not_wait_for_a_migration(monkeypatch: pytest.MonkeyP
     async with grown() as node:
         ends: asyncio.Queue[events.Event] = asyncio.Queue()
         orders = NodeHypervisor(ends.put_nowait, unheard, there, lambda: 60, STATE, lambda _: node.hypervisor)
-        vm = ManagedVm(NAME, UUID, await node.hypervisor.xml(NAME), NodeId(1), to=NodeId(2))
+        vm = ManagedVm(NAME, UUID, await node.hypervisor.xml(VM), NodeId(1), to=NodeId(2))
         orders.give(Command(7, VmCommand.MIGRATE, vm))
         await begun()
         orders.give(Command(8, VmCommand.PAUSE, vm))
@@ -361,7 +364,7 @@ async def test_another_life_of_the_daemon_learns_what_became_of_a_migration() ->
         migrating = await asyncio.create_subprocess_exec("virsh", *words)
         await begun()
         with pytest.raises(HypervisorError, match="a migration of it is under way"):
-            await node.hypervisor.settled(NAME)
+            await node.hypervisor.settled(VM)
         assert await ordered(node, VmCommand.MIGRATE, 60) == events.Done(7)
         assert await migrating.wait() == 0
         assert shown(node).left
@@ -373,12 +376,12 @@ async def test_what_arrives_is_known_from_what_is_paused() -> None:
     """Two gigabytes of nothing take some seconds at this bandwidth; the other node's machine is looked at meanwhile."""
     async with running() as node:
         there = Libvirt(node._tell, "qemu+tcp://node2/system")
-        definition = await node.hypervisor.xml(NAME)
+        definition = await node.hypervisor.xml(VM)
         large = definition.replace("2048</", "2097152</")
         assert large != definition
-        await node.hypervisor.destroy(NAME)
-        await node.hypervisor.define(NAME, large)
-        await node.hypervisor.start(NAME)
+        await node.hypervisor.destroy(VM)
+        await node.hypervisor.define(VM, large)
+        await node.hypervisor.start(VM)
         there.begin()
         words = ("migrate", "--live", "--p2p", "--bandwidth", "1", NAME, "qemu+tcp://node2/system")
         migrating = await asyncio.create_subprocess_exec("virsh", *words)
@@ -390,8 +393,8 @@ async def test_what_arrives_is_known_from_what_is_paused() -> None:
         for verb in ("destroy", "undefine"):
             subprocess.run(["virsh", "-c", "qemu+tcp://node2/system", verb, NAME], check=False)
         await there.close()
-        await node.hypervisor.define(NAME, definition)
-        await node.hypervisor.start(NAME)
+        await node.hypervisor.define(VM, definition)
+        await node.hypervisor.start(VM)
 
 
 def is_arriving(what: HypervisorEvent) -> bool:
