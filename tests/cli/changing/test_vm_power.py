@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from coroctl.daemon.control.protocol import CHANGES
 from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.types import Seen
 from coroctl.sim.world.hypervisor import sim_vm
@@ -103,18 +104,18 @@ async def test_a_start_that_fails_on_the_owner_is_followed_to_the_next_node(
         assert runs_on(cluster, "off") in ([ONE], [THREE])
 
 
-@pytest.mark.parametrize("verb", ["stop", "forget"])
+@pytest.mark.parametrize(
+    ("verb", "said"), [("stop", "a is no longer retried"), ("forget", ", and off; its definition is saved in ")]
+)
 async def test_a_vm_whose_starts_fail_ends_up_defined_on_a_node(
-    tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None, verb: str
+    tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None, verb: str, said: str
 ) -> None:
     async with machines(tmp_path) as cluster:
         await adopt(cluster, monkeypatch, "a")
         await make_unstartable(cluster)
         capsys.readouterr()
         assert await typed(cluster, ONE, monkeypatch, "vm", verb, "a", "--yes", "--json") == 0
-        assert ("its definition is saved in" in json.loads(capsys.readouterr().out)["outcome"]["why"]) == (
-            verb == "forget"
-        )
+        assert said in capsys.readouterr().out
         assert any("a" in sim_node.vm_core.hypervisor.all for sim_node in cluster.sim_nodes.values())
 
 
@@ -150,3 +151,12 @@ async def test_beside_an_earlier_release_it_is_refused(
         assert await typed(cluster, ONE, monkeypatch, "vm", *words, "--yes", "--force", "releases") == 1
         assert "a safety check cannot be forced" in capsys.readouterr().err
         assert [row.details["verb"] for row in told_events(cluster.served[ONE], "asked")] == ["machine adopt"]
+
+
+async def test_a_local_daemon_of_an_earlier_release_is_a_clear_refusal(
+    tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None
+) -> None:
+    monkeypatch.delitem(CHANGES, "machine-stop")
+    async with machines(tmp_path) as cluster:
+        assert await typed(cluster, ONE, monkeypatch, "vm", "stop", "--all", "--yes") == 4
+        assert "the running corolistener is of an earlier release, and cannot make" in capsys.readouterr().err

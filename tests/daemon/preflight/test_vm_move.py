@@ -1,20 +1,20 @@
-"""The preflight of a move repeats what the target has found that it lacks."""
+"""The preflight of a move repeats what the target lacks, and never takes an unknown state for off."""
 
 from __future__ import annotations
 
 import pytest
 
 from coroctl.changes import Verdict
-from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
-from coroctl.daemon.preflight.preflight import run_checks
-from coroctl.daemon.status.facts import DaemonFacts
-from coroctl.decision.operator_requests import ChangeKind, Edit
+from coroctl.decision.operator_requests import COLD, ChangeKind, Edit
 from coroctl.decision.vms.events import Inspected
-from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.types import Notice
 from coroctl.model import NodeId
 from coroctl.sim.clock import SECOND
+from tests.daemon.preflight.vm_cluster import effects, objections, played, preflight, stop_libvirt
 from tests.schedules.scenario import build, parse
+
+MOVE = Edit(ChangeKind.VM_MOVE, NodeId(3), text="a")
+SUSPEND = Edit(ChangeKind.SUSPEND, NodeId(3))
 
 
 def test_only_the_targets_warning_about_that_vm_is_shown() -> None:
@@ -23,17 +23,39 @@ def test_only_the_targets_warning_about_that_vm_is_shown() -> None:
     lacking = cluster.sim_nodes[NodeId(2)]
     lacking.vm_core.deliver_to(lacking.incarnation, Inspected((Notice("a", "no disk"), Notice("b", "no bridge"))))
     cluster.run(2 * SECOND)
-    asked = cluster.sim_nodes[NodeId(1)]
-    assert asked.state is not None
-    assert asked.vm_core.state is not None
-    now, settings = asked.clock.read(cluster.timeline.now), asked.state.files.settings
-    known = Known(asked.vm_core.state, facts_of(asked.state, now))
     for target, warnings in ((NodeId(2), ["a on node 2: no disk"]), (NodeId(3), [])):
-        plan = Plan(Edit(ChangeKind.VM_MOVE, target, text="a"), target, settings, settings.identity)
-        found = run_checks(
-            asked.state, now, DaemonFacts("c"), plan, None, LookedUp(Draft(), Fit("", ""), Lookup()), known
-        )
-        assert [one.reason for one in found.checks if one.verdict is Verdict.WARN] == warnings
+        found = preflight(cluster, MOVE._replace(node=target))
+        assert [check.reason for check in found.checks if check.verdict is Verdict.WARN] == warnings
+
+
+def test_a_target_that_lacks_something_is_a_warning_even_without_its_notice() -> None:
+    cluster = played()
+    cluster.sim_nodes[3].vm_core.deliver(Inspected((), ("a",)))
+    cluster.run(SECOND)
+    assert objections(preflight(cluster, MOVE))["portable"].startswith("warn: a on node 3: it may not start there")
+    assert objections(preflight(cluster, MOVE._replace(text="b"))) == {}
+
+
+def test_a_vm_in_an_unknown_state_is_moved_only_cold_and_may_be_interrupted() -> None:
+    cluster = played()
+    stop_libvirt(cluster, 2)
+    assert objections(preflight(cluster, MOVE))["movable"].startswith("refuse: a: its node has not reported")
+    cold = preflight(cluster, MOVE._replace(value=COLD), vm_stop_s=200)
+    assert (objections(cold), cold.interrupts, cold.vm_stop_s) == ({}, True, 200)
+    assert "may be running; if so, it is shut down on node 2 (forced off after 200 s)" in effects(cold)
+
+
+def test_a_suspension_counts_vms_in_an_unknown_state() -> None:
+    cluster = played()
+    stop_libvirt(cluster, 2)
+    found = preflight(cluster, SUSPEND._replace(node=NodeId(2)))
+    assert objections(found)["machines"].startswith("warn: 2 VMs may be running there")
+
+
+def test_the_target_of_a_move_is_suspended_only_by_force() -> None:
+    assert "machines" not in objections(preflight(played(), SUSPEND))
+    found = preflight(played("9 ask 1 MACHINE_MOVE 3 a\n", until_s=9.1), SUSPEND)
+    assert objections(found)["machines"].startswith("fail: 1 VM is on its way there, and may be powered off")
 
 
 @pytest.mark.parametrize(
@@ -46,10 +68,6 @@ def test_a_vm_that_may_run_elsewhere_is_moved_only_by_force(vm, seconds, then) -
     story = f"5 guest 3 a b c d\n{adoptions}8 stop 2\n10 arrives 2 a b c d\n{then}"
     cluster = build(parse(f"cluster nodes=3 replicas=3 migration=on\n{story}"))
     cluster.run(seconds * SECOND)
-    asked = cluster.sim_nodes[NodeId(1)]
-    now, settings = asked.clock.read(cluster.timeline.now), asked.state.files.settings
-    known = Known(asked.vm_core.state, facts_of(asked.state, now))
-    plan = Plan(Edit(ChangeKind.VM_MOVE, NodeId(1), text=vm), NodeId(1), settings, settings.identity)
-    found = run_checks(asked.state, now, DaemonFacts("c"), plan, None, LookedUp(Draft(), Fit("", ""), Lookup()), known)
+    found = preflight(cluster, Edit(ChangeKind.VM_MOVE, NodeId(1), text=vm))
     assert "elsewhere" in [one.name for one in found.failing(())]
     assert "elsewhere" not in [one.name for one in found.failing(("elsewhere",))]

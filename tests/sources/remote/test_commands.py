@@ -112,6 +112,13 @@ def test_an_earlier_release_repeats_its_preflight(gains, code, requests, node, h
     assert asked(hosts) == requests
 
 
+@pytest.mark.parametrize(("given", "sent"), [("--all", "--all"), ("-- --all", "-- --all"), ("web", "-- web")])
+def test_all_vms_are_told_from_one_of_any_name(given, sent, node, hosts):
+    node(report())
+    assert main.main(["--host", "a1", "vm", "stop", "--yes", "--asked-by", "ann", *given.split()]) == 0
+    assert asked(hosts) == [f"vm stop --json --yes --expect=4:7:ab --asked-by=ann --steps {sent}"]
+
+
 def test_a_read_only_cluster_refuses_changes(node, hosts, monkeypatch):
     node(report())
     monkeypatch.setenv("XDG_CONFIG_HOME", str(hosts.folder))

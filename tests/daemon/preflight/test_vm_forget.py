@@ -1,0 +1,60 @@
+"""The preflight of ``vm forget`` says what becomes of the definition."""
+
+from __future__ import annotations
+
+from coroctl.daemon.preflight.inputs import Lookup
+from coroctl.decision.lease_types import NOBODY
+from coroctl.decision.operator_requests import ChangeKind, Edit
+from coroctl.decision.vms.actions import VmCommand
+from coroctl.decision.vms.events import DomainRead
+from coroctl.decision.vms.types import Domain, Seen
+from coroctl.model import NodeId
+from coroctl.sim.clock import SECOND
+from coroctl.sim.world.hypervisor import sim_vm
+from tests.daemon.preflight.vm_cluster import effects, objections, played, preflight
+
+FORGET = Edit(ChangeKind.VM_FORGET, NOBODY, text="a")
+MASTER = frozenset({1})
+
+
+def unstartable():
+    cluster = played()
+    for sim_node in cluster.sim_nodes.values():
+        sim_node.vm_core.hypervisor.broken.add(VmCommand.START)
+    cluster.sim_nodes[2].vm_core.hypervisor.put(sim_vm("a", Seen.OFF))
+    cluster.run(12 * SECOND)
+    return cluster
+
+
+def test_a_vm_without_an_owner_is_saved_and_handed_back() -> None:
+    found = preflight(unstartable(), FORGET, before_protocol_7=frozenset({3}))
+    assert objections(found) == {}
+    assert "a is defined on a node if one accepts it, stays off" in effects(found)
+    assert "saved to a file on node 1" in effects(found)
+
+
+def test_an_earlier_master_forgets_the_last_definition_only_by_force() -> None:
+    found = preflight(unstartable(), FORGET, before_protocol_7=MASTER)
+    assert objections(found)["definition"].startswith("fail: the master runs an earlier release")
+    assert "a is no longer managed, and may not be defined on any node" in effects(found)
+    assert "file" not in effects(found)
+
+
+def test_an_earlier_master_is_a_warning_if_the_owner_has_the_definition() -> None:
+    warning = objections(preflight(played(), FORGET, before_protocol_7=MASTER))["definition"]
+    assert warning.startswith("warn: ")
+    assert warning.endswith("only libvirt on node 2 keeps it")
+
+
+def test_a_vm_is_not_forgotten_during_a_live_migration() -> None:
+    found = preflight(played("9 ask 1 MACHINE_MOVE 3 a\n", until_s=9.1), FORGET)
+    assert objections(found)["migrating"].startswith("refuse: a live migration takes a to node 3")
+
+
+def test_a_renamed_vm_is_forgotten_before_it_is_adopted_again() -> None:
+    renamed = DomainRead(0, Domain("new", "uuid of a", Seen.OFF), "", 512, elsewhere=((1, Seen.OFF), (3, Seen.OFF)))
+    found = preflight(played(), Edit(ChangeKind.VM_ADOPT, NodeId(2), text="new"), Lookup(renamed))
+    assert objections(found) == {
+        "managed": "refuse: its UUID is already managed as a; to keep the new name, first run coroctl vm forget a"
+    }
+    assert "it is protected once you start it, with coroctl vm start new" in effects(found)
