@@ -228,7 +228,7 @@ async def test_inventory(node):
     replicas = [{"name": vm.name, "node": vm.node, "uuid": vm.uuid, "xml": digest(vm.xml.encode())} for vm in vms]
     assert replicas == node.facts("replica")
     wishes = [(told["wanted"], told["priority"], told["memory_mib"]) for told in node.facts("vm")]
-    assert [(vm.wanted.value, vm.priority, vm.memory_mib) for vm in vms] == wishes
+    assert [(vm.wanted.value, vm.stop.value, vm.memory_mib) for vm in vms] == wishes
     assert [list(json_rows.plain(move).values())[:6] for move in inventory.moves] == node.facts("move")
     notes = json.loads((node.state / "machines.json").read_text())
     assert (sorted(remembered.managed), sorted(remembered.paused)) == (notes["managed"], notes["paused"])

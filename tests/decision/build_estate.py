@@ -6,9 +6,17 @@ from typing import TYPE_CHECKING, Any
 
 from coroctl.decision.lease_types import MessageId
 from coroctl.decision.settings import SECOND, Fencing
-from coroctl.decision.vms.actions import Action, PublishStatus, StoreOperations, StoreRememberedVms, StoreWhole, Wake
+from coroctl.decision.vms.actions import (
+    Action,
+    KeepDefinition,
+    PublishStatus,
+    StoreOperations,
+    StoreRememberedVms,
+    StoreWhole,
+    Wake,
+)
 from coroctl.decision.vms.core import Start, boot, step
-from coroctl.decision.vms.events import Hypervisor, Input, Stored, Tick
+from coroctl.decision.vms.events import DefinitionKept, Hypervisor, Input, Stored, Tick
 from coroctl.decision.vms.facts import Facts, Leader, NodeFact
 from coroctl.decision.vms.inventory import Inventory
 from coroctl.decision.vms.mutation_flags import NO_MUTATION, MutationFlags
@@ -77,6 +85,8 @@ class Holder:
         for action in actions:
             if isinstance(action, StoreOperations | StoreWhole | StoreRememberedVms):
                 actions = [*actions, *self.feed(Stored(action.number))]
+            elif isinstance(action, KeepDefinition):
+                actions = [*actions, *self.feed(DefinitionKept(action.number, f"kept/{action.vm.name}"))]
         return [one for one in actions if not isinstance(one, Wake | PublishStatus)]
 
     def passes(self, seconds: float) -> list[Action]:

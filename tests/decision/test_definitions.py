@@ -76,7 +76,7 @@ def test_a_definition_that_is_not_stored_is_an_alarm_until_it_is() -> None:
 
 
 def test_a_definition_that_was_here_before_the_grant_is_removed_and_not_stored() -> None:
-    one = Holder(managed_vm("a", NOBODY, seen_on=TWO, wanted=Wanted.OFF))
+    one = Holder(managed_vm("a", TWO, seen=Seen.OFF, wanted=Wanted.OFF))
     one.feed(HypervisorGone())
     replica = one.vm_state.replica
     granted = replica.inventory._replace(vms={"a": known(one)._replace(node=ME)})

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.lease_types import NOBODY
-from coroctl.decision.vms.actions import Alarm, EndAlarm, RaiseAlarm
+from coroctl.decision.vms.actions import Alarm, Command, EndAlarm, RaiseAlarm, VmCommand
 from coroctl.decision.vms.events import Tick
 from coroctl.decision.vms.master.placement import STARTS_AT_ONCE
 from coroctl.decision.vms.types import Granted, Report, Seen, Wanted
-from tests.decision.build_estate import THREE, TWO, Holder, managed_vm
+from tests.decision.build_estate import ME, THREE, TWO, Holder, managed_vm
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.types import ManagedVm
@@ -75,7 +75,8 @@ def test_what_is_not_wanted_stays_off() -> None:
     holder = Holder()
     put(holder, managed_vm("a", NOBODY, wanted=Wanted.OFF), managed_vm("b", NOBODY, to=THREE))
     holder.feed(Tick())
-    assert granted(holder) == [("b", THREE)]
+    assert granted(holder) == [("b", THREE), ("a", ME)]
+    assert [action.command for action in holder.of(Command)] == [VmCommand.DEFINE]
 
 
 def test_a_failed_start_goes_to_the_next_node_and_then_to_the_operator() -> None:

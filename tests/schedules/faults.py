@@ -69,6 +69,7 @@ def begin(cluster: Cluster, fault: Fault) -> None:
         return
     cluster.note(NodeId(0), f"-- {str(fault).partition(' ')[2]}")
     cluster.faults_until = max(cluster.faults_until, cluster.timeline.now + fault.us)
+    cluster.checker.guests.fault_begins(fault)
     BEGIN[fault.kind](cluster, fault)
 
 
@@ -515,13 +516,12 @@ def ask(cluster: Cluster, fault: Fault) -> None:
     """Have an operator ask a node: verb, node, value, id. The value of RESTORE is a version."""
     verb, node, *rest = fault.extra
     kind = ChangeKind[str(verb).replace("MACHINE", "VM")]  # scenarios have the former names
-    if kind in ABOUT_VMS and rest == ["--all"]:
-        cluster.ask(NodeId(fault.node), kind, NodeId(int(node)), ALL_VMS)
-        return
+    name = str(rest[0]).removeprefix("--all") if rest else ""
+    cluster.checker.guests.asked(kind, name, cold="cold" in rest[1:])
     if kind in ABOUT_VMS:
-        name, cold = str(rest[0]) if rest else "", COLD if "cold" in rest[1:] else 0
+        flag = ALL_VMS if "--all" in rest else COLD if "cold" in rest[1:] else 0
         request = next((str(one) for one in rest[1:] if one != "cold"), "")
-        cluster.ask(NodeId(fault.node), kind, NodeId(int(node)), cold, request, name=name)
+        cluster.ask(NodeId(fault.node), kind, NodeId(int(node)), flag, request, name=name)
         return
     value = int(rest[0]) if rest else 0
     request = str(rest[1]) if len(rest) > 1 else ""

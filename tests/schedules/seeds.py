@@ -18,7 +18,9 @@ if TYPE_CHECKING:
     from tests.simulator.checker import Violation
 
 UNAIMED_EVERY = 10
-NO_FAULTS = frozenset({Kind.ON, Kind.RECONNECT, Kind.OPEN_PORT, Kind.DEFINE_VM, Kind.ASK, Kind.ENDING})
+NO_FAULTS = frozenset(
+    {Kind.ON, Kind.RECONNECT, Kind.OPEN_PORT, Kind.DEFINE_VM, Kind.VIRSH_START, Kind.ASK, Kind.ENDING}
+)
 
 
 class Outcome(NamedTuple):

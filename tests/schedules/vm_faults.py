@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.inventory import EMPTY
-from coroctl.decision.vms.types import Seen
+from coroctl.decision.vms.types import Seen, Wanted
 from coroctl.model import NodeId
-from coroctl.sim.clock import MS
+from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.hypervisor import sim_vm
 from tests.simulator.fault_types import Fault, Kind
 from tests.simulator.migration import COPY_US, MigrationFault
+from tests.simulator.vm_checker import NAMESAKE, guest_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -40,8 +42,89 @@ def vm_gone(cluster: Cluster, fault: Fault) -> None:
     here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
     for name in fault.extra or tuple(sorted(here.running()))[:1]:
         known = here.all.get(str(name))
-        if known is not None:
+        if known is not None and known.domain.transient:
+            here.drop(str(name))
+        elif known is not None:
             here.put(known._replace(domain=known.domain._replace(seen=Seen.OFF, migrated=False)))
+
+
+def virsh_start(cluster: Cluster, fault: Fault) -> None:
+    """Start VMs by hand, as a careful operator does: only if they are defined there, and run nowhere.
+
+    A managed VM is started only on its owner, and not during a move. ``anyway`` leaves out these precautions.
+    """
+    here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
+    for name in map(str, fault.extra):
+        vm = here.all.get(name)
+        if vm is None or vm.domain.seen is not Seen.OFF or not is_usable(here):
+            continue
+        if "anyway" in fault.extra or may_start_by_hand(cluster, NodeId(fault.node), guest_of(vm.domain)):
+            here.put(vm._replace(domain=vm.domain._replace(seen=Seen.RUNNING, left=False), copied_at=0))
+
+
+def may_start_by_hand(cluster: Cluster, node: NodeId, guest: str) -> bool:
+    holder = cluster.holder()
+    state = holder.vm_core.state if holder is not None else None
+    here = cluster.sim_nodes[node].vm_core.state
+    if state is None or here is None or not state.master.opened or guest in here.local.given_up:
+        return False
+    vm = state.replica.inventory.vms.get(guest)
+    is_settled = vm is not None and (vm.node, vm.seen_on, vm.to, vm.wanted) == (node, node, NOBODY, Wanted.OFF)
+    has_process = any(sim_node.vm_core.hypervisor.is_live(guest) for sim_node in cluster.sim_nodes.values())
+    return is_settled and not has_process and here.replica.acknowledged >= state.replica.inventory.position
+
+
+def is_usable(hypervisor: Hypervisor) -> bool:
+    """Return whether virsh works there."""
+    return hypervisor.sim_node.powered and not hypervisor.sim_node.all_frozen and not hypervisor.is_away
+
+
+def virsh_rename(cluster: Cluster, fault: Fault) -> None:
+    """Rename a VM that is off: its name, and the new one."""
+    here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
+    name, new_name = map(str, fault.extra)
+    vm = here.all.pop(name)
+    assert vm.domain.seen is Seen.OFF, "libvirt renames only VMs that are off"
+    here.put(vm._replace(domain=vm.domain._replace(name=new_name)))
+
+
+def virsh_undefine(cluster: Cluster, fault: Fault) -> None:
+    """Remove the definitions of VMs. One that has a process becomes transient."""
+    here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
+    for name in map(str, fault.extra):
+        vm = here.all[name]
+        if here.is_live(name):
+            here.put(vm._replace(domain=vm.domain._replace(transient=True)))
+        else:
+            here.drop(name)
+
+
+def stale_definition(cluster: Cluster, fault: Fault) -> None:
+    """Define a copy of a VM that is off, as `virsh migrate` leaves one behind. ``a:b`` gives a's UUID the name b."""
+    here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
+    for word in map(str, fault.extra):
+        guest, _, name = word.partition(":")
+        copy = sim_vm(guest, Seen.OFF)
+        if is_usable(here) and (name or guest) not in here.all:
+            here.put(copy._replace(domain=copy.domain._replace(name=name or guest)))
+
+
+def namesake(cluster: Cluster, fault: Fault) -> None:
+    """Start an unmanaged VM that has another one's name, if that name is free there. It is deleted in the end."""
+    here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
+    for name in map(str, fault.extra):
+        other = sim_vm(f"{NAMESAKE}{name} on {fault.node}", Seen.RUNNING)
+        if is_usable(here) and name not in here.all:
+            here.put(other._replace(domain=other.domain._replace(name=name)))
+            if fault.us:
+                cluster.timeline.after(fault.us, here.drop, name)
+
+
+def libvirtd_stops(cluster: Cluster, fault: Fault) -> None:
+    here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
+    here.set_away(True)
+    if fault.us:
+        cluster.timeline.after(fault.us, here.set_away, False)
 
 
 def command_fails(cluster: Cluster, fault: Fault) -> None:
@@ -72,8 +155,9 @@ def arrives(cluster: Cluster, fault: Fault) -> None:
     """Migrate VMs to a node, as virsh does. A fault with a duration is cancelled then, before they have arrived."""
     here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
     for name in map(str, fault.extra):
-        if here.is_live(name):  # libvirt refuses the migration
+        if here.is_live(name) or here.is_away:  # libvirt refuses the migration
             continue
+        cluster.checker.guests.migrates(name)
         vm = sim_vm(name, Seen.PAUSED)
         here.put(vm._replace(domain=vm.domain._replace(arriving=True)))
         if fault.us:
@@ -85,8 +169,8 @@ def arrives(cluster: Cluster, fault: Fault) -> None:
 def switch_over(cluster: Cluster, target: Hypervisor, name: str) -> None:
     """End a migration by virsh: the VM is off on its source, and runs on the target at once."""
     hypervisors = (sim_node.vm_core.hypervisor for sim_node in cluster.sim_nodes.values())
-    source = next((one for one in hypervisors if name in one.running() and name not in one.leaving), None)
-    if source is None or not target.is_live(name):
+    source = next((one for one in hypervisors if one.runs(name) and name in one.all and name not in one.leaving), None)
+    if source is None or source.is_away or target.is_away or not target.is_live(name):
         target.drop(name)
         return
     vm = source.all[name]
@@ -154,9 +238,9 @@ def open_port(cluster: Cluster, fault: Fault) -> None:
 
 
 def shutdown(cluster: Cluster, fault: Fault) -> None:
-    """Shut the whole node down cleanly, and power it on again later."""
+    """Shut the whole node down cleanly, and power it on again later. A number: the seconds that its guests need."""
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
-    cluster.power.shut_down(sim_node)
+    cluster.power.shut_down(sim_node, int(fault.extra[0]) * SECOND if fault.extra else SECOND)
     if fault.us:
         cluster.timeline.after(fault.us, sim_node.power_on)
 
@@ -168,6 +252,12 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.SHUTDOWN: shutdown,
     Kind.DEFINE_VM: define_vms,
     Kind.VM_GONE: vm_gone,
+    Kind.VIRSH_START: virsh_start,
+    Kind.VIRSH_RENAME: virsh_rename,
+    Kind.VIRSH_UNDEFINE: virsh_undefine,
+    Kind.STALE_DEFINITION: stale_definition,
+    Kind.NAMESAKE: namesake,
+    Kind.LIBVIRTD_STOPS: libvirtd_stops,
     Kind.COMMAND_FAILS: command_fails,
     Kind.COMMAND_SLOW: command_slow,
     Kind.ARRIVES: arrives,

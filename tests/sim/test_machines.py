@@ -7,6 +7,7 @@ import pytest
 from coroctl.decision.vms.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.sim.clock import SECOND
 from tests.schedules import schedule, vm_mutations
+from tests.schedules.ordinary_days import draw_ordinary_day, draw_troubled_day
 from tests.schedules.schedule import Schedule
 from tests.schedules.vm_mutations import DIRECTED, SEEDS, by_scenario, by_seed
 from tests.schedules.vm_schedule import draw_edits, draw_late_pulls, draw_with_vms
@@ -31,6 +32,24 @@ def test_schedules_in_which_operators_edit_vms(seeds: range) -> None:
         result, cluster = schedule.run(draw_edits(seed))
         assert not result.violations, f"seed {seed}: {result.violations[0]}"
         assert cluster.checker.vms.edits
+
+
+@pytest.mark.parametrize("seeds", [quick(0), *batches(1, 5), *batches(5, 300)])
+def test_on_an_ordinary_day_no_guest_is_powered_off_unasked(seeds: range) -> None:
+    judged = 0
+    for seed in seeds:
+        result, cluster = schedule.run(draw_ordinary_day(seed))
+        assert not result.violations, f"seed {seed}: {result.violations[0]}"
+        assert not cluster.checker.guests.has_failed
+        judged += cluster.checker.guests.judged
+    assert judged
+
+
+@pytest.mark.parametrize("seeds", [quick(0), *batches(1, 5), *batches(5, 300)])
+def test_stops_starts_and_virsh_amid_faults(seeds: range) -> None:
+    for seed in seeds:
+        result, _ = schedule.run(draw_troubled_day(seed))
+        assert not result.violations, f"seed {seed}: {result.violations[0]}"
 
 
 @pytest.mark.parametrize("seeds", batches(3, 200))
@@ -67,7 +86,7 @@ def test_a_schedule_that_once_broke_a_promise(seed: int, _what: str) -> None:
 def test_a_missing_rule_is_noticed_by_its_scenario(rule: str) -> None:
     found = by_scenario(rule, FOLDER)
     assert found
-    assert {one.promise for one in found} <= {"P2", "P3", "M3", "M4", "M6", "M7", "M9", "I3"}
+    assert {one.promise for one in found} <= {"P2", "P3", "M3", "M4", "M6", "M7", "M9", "M11", "I3"}
     # More than the rule by its own words: something that was promised to people.
     assert {one.promise for one in found} != {"I3"}
 

@@ -14,6 +14,7 @@ from coroctl.decision.operator_requests import Answer, Verdict
 from coroctl.model import NodeId, Role
 from coroctl.sim.clock import SECOND
 from tests.simulator.ballots import Ballots
+from tests.simulator.guest_checker import GuestChecker
 from tests.simulator.vm_checker import VmChecker
 
 if TYPE_CHECKING:
@@ -76,6 +77,7 @@ class Checker:
         self.loaded: set[str] = set()
         """Requests whose edit is in a file that some node has loaded; of adoptions, those that were carried out."""
         self.vms = VmChecker(self)
+        self.guests = GuestChecker(self)
         self.logged: set[str] = set()
         """Conceded overlaps that are in the cluster's log already."""
 

@@ -5,15 +5,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.vms.actions import VmCommand
-from coroctl.decision.vms.events import Done
+from coroctl.decision.vms.events import Done, HypervisorGone
 from coroctl.decision.vms.types import Seen
 from coroctl.sim.clock import MS
 from coroctl.sim.world.hypervisor import DURATIONS, LIVE, SimHypervisor, SimVm
 from tests.simulator.migration import Migration
+from tests.simulator.vm_checker import guest_of
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.actions import Command
     from coroctl.decision.vms.events import Failed
+    from coroctl.decision.vms.events import Hypervisor as DomainList
     from tests.simulator.migration import MigrationFault
     from tests.simulator.node import Node
 
@@ -37,6 +39,20 @@ class Hypervisor(SimHypervisor):
         self.migration_faults: set[MigrationFault] = set()
         self.leaving: dict[str, Migration] = {}
         self.arriving: dict[str, Migration] = {}
+        self.is_away = False
+        """libvirtd is not running. Its VMs go on, and commands that it had accepted end when it is back."""
+
+    def report(self) -> DomainList | HypervisorGone:
+        return HypervisorGone() if self.is_away else self.domain_list()
+
+    def set_away(self, is_away: bool) -> None:
+        self.is_away = is_away
+        self.sim_node.note("libvirtd stops" if is_away else "libvirtd is back")
+        self.sim_node.vm_core.show()
+
+    def runs(self, guest: str) -> bool:
+        """Return whether that guest runs here, under any name."""
+        return any(guest_of(self.all[name].domain) == guest for name in self.running())
 
     def running(self) -> set[str]:
         """Return the VMs that run now. Those that are frozen with the whole node count, as they will go on."""
@@ -48,8 +64,8 @@ class Hypervisor(SimHypervisor):
         """Define a VM or change its state. If it runs now, the checker looks where else it runs."""
         self.rests(vm.domain.name)
         if vm.domain.seen is Seen.RUNNING:
-            self.sim_node.cluster.checker.vms.runs(self.sim_node, vm.domain.name, vm.copied_at)
-            self.sim_node.cluster.checker.vms.has_definition(self.sim_node, vm.domain.name, vm.xml)
+            self.sim_node.cluster.checker.vms.runs(self.sim_node, guest_of(vm.domain), vm.copied_at)
+            self.sim_node.cluster.checker.vms.has_definition(self.sim_node, guest_of(vm.domain), vm.xml)
             vm = vm._replace(copied_at=0)
         super().put(vm)
 
@@ -57,7 +73,8 @@ class Hypervisor(SimHypervisor):
         """Change the definition of each VM that runs here and is not about to be migrated."""
         cluster = self.sim_node.cluster
         for name in sorted(self.running()):
-            if all(one.command is not VmCommand.MIGRATE for one in self.waiting.get(name, ())):
+            is_leaving = any(action.command is VmCommand.MIGRATE for action in self.waiting.get(name, ()))
+            if not is_leaving and guest_of(self.all[name].domain) == name:
                 xml = f"<domain>{name} as of {cluster.timeline.now // MS} ms</domain>"
                 self.all[name] = self.all[name]._replace(xml=xml)
                 cluster.checker.vms.edits[name] = xml
@@ -68,7 +85,7 @@ class Hypervisor(SimHypervisor):
         """If a VM runs, record that it ran until now. It may go on at once."""
         known = self.all.get(name)
         if known is not None and known.domain.seen is Seen.RUNNING:
-            self.sim_node.cluster.checker.vms.ran_until[name] = self.sim_node.cluster.timeline.now
+            self.sim_node.cluster.checker.vms.ran_until[guest_of(known.domain)] = self.sim_node.cluster.timeline.now
 
     def is_live(self, name: str) -> bool:
         """Return whether a VM has a process here."""
@@ -98,7 +115,7 @@ class Hypervisor(SimHypervisor):
         sim_node, name = self.sim_node, action.vm.name
         if sim_node.boots != boots or not sim_node.powered:
             return
-        if sim_node.all_frozen or self.waiting[name][0] is not action:
+        if sim_node.all_frozen or self.is_away or self.waiting[name][0] is not action:
             sim_node.cluster.timeline.after(FROZEN_US, self.carry_out, boots, incarnation, action)
         elif action.command is VmCommand.MIGRATE:
             self.leaving[name] = Migration(self, action, incarnation)
@@ -110,8 +127,12 @@ class Hypervisor(SimHypervisor):
     def execute(self, action: Command) -> str:
         if action.command in self.broken:
             return "broken"
-        if action.command is VmCommand.DESTROY and self.is_live(action.vm.name):
-            self.sim_node.cluster.checker.vms.kills(self.sim_node, action.vm.name)
+        known = self.find(action.vm)
+        if known is not None and known.domain.seen in LIVE:
+            if action.command is VmCommand.DESTROY:
+                self.sim_node.cluster.checker.vms.kills(self.sim_node, action.vm.name)
+            if action.command in (VmCommand.DESTROY, VmCommand.STOP):
+                self.sim_node.cluster.checker.guests.powers_off(self.sim_node, known.domain)
         return super().execute(action)
 
     def apply(self, action: Command, known: SimVm | None) -> None:
@@ -120,6 +141,7 @@ class Hypervisor(SimHypervisor):
         super().apply(action, known)
 
     def power_off(self) -> None:
+        self.is_away = False
         self.waiting.clear()
         self.leaving.clear()
         self.arriving.clear()

@@ -72,6 +72,8 @@ class Migration:
         """Return whether the two hypervisors reach each other."""
         if self.target is None or self.target_gone or self.target.sim_node.all_frozen:
             return False
+        if self.source.is_away or self.target.is_away:
+            return False
         return self.source.sim_node.cluster.corosync.linked(self.source.sim_node.node, self.target.sim_node.node)
 
     # How it goes
@@ -79,12 +81,15 @@ class Migration:
     def begin(self) -> None:
         """Prepare: create the paused process on the target."""
         here = self.source.all.get(self.name)
+        self.source.sim_node.cluster.checker.guests.migrates(self.name)
         if here is None or here.domain.seen is Seen.OFF:
             self.end("it is not running")
         elif self.target is None or not self.connected():
             self.end("no route to host")
         elif self.target.is_live(self.name):
             self.end("it is active there already")
+        elif self.target.all.get(self.name, here).domain.uuid != here.domain.uuid:
+            self.end("another VM of that name is defined there")
         elif MigrationFault.FAILS in self.source.migration_faults:
             self.end("the disks are not shared")
         else:

@@ -177,13 +177,13 @@ class Power:
         else:
             sim_node.deliver(Stop())
 
-    def shut_down(self, sim_node: Node) -> None:
+    def shut_down(self, sim_node: Node, guests_us: int = SECOND) -> None:
         """Shut the whole node down: its VMs end, then its daemon, then its power."""
         after = self.cluster.timeline.after
         self.deliver(sim_node, Leaving())
-        after(SECOND, self.end_vms, sim_node, sim_node.boots)
-        after(2 * SECOND, self.stop, sim_node)
-        after(5 * SECOND, sim_node.power_off)
+        after(guests_us, self.end_vms, sim_node, sim_node.boots)
+        after(guests_us + SECOND, self.stop, sim_node)
+        after(guests_us + 4 * SECOND, sim_node.power_off)
 
     def end_vms(self, sim_node: Node, boots: int) -> None:
         """End the node's VMs, as libvirt-guests does."""

@@ -127,7 +127,8 @@ class StorageSwitch:
         for node in sorted(filter(self.is_promised, self.closed)):
             sim_node, what = cluster.sim_nodes[node], ""
             knows = sim_node.state is not None and node in sim_node.state.disk.wanted.decided.fenced
-            hindered = sim_node.frozen or sim_node.all_frozen or sim_node.vm_core.hypervisor.broken
+            hypervisor = sim_node.vm_core.hypervisor
+            hindered = sim_node.frozen or sim_node.all_frozen or hypervisor.broken or hypervisor.is_away
             if not knows or hindered or not (sim_node.service_runs or managed_and_running(sim_node)):
                 self.idle_at[node] = now
             if now > self.idle_at[node] + STOPS_US:
@@ -156,4 +157,5 @@ def refused(action: Fence, why: str) -> Fenced:
 
 def managed_and_running(sim_node: Node) -> list[str]:
     state = sim_node.vm_core.state
-    return sorted(sim_node.vm_core.hypervisor.running().intersection(state.replica.inventory.vms if state else ()))
+    managed = state.replica.inventory.vms if state else ()
+    return sorted(name for name in managed if sim_node.vm_core.hypervisor.runs(name))

@@ -1,4 +1,4 @@
-"""Checks the promises about VMs after every step: P2, P3 for changes of the inventory, I3, M4, M6, M7 and M9.
+"""Checks the promises about VMs after every step: P2, P3 for changes of the inventory, I3, M4, M6, M7, M9 to M11.
 
 P3 is checked by the chain of operations: each names the one that it was made on. So whatever was answered ok must be
 found by walking back from wherever a later epoch is opened, and from the last operation in the end.
@@ -13,7 +13,7 @@ from coroctl.decision.vms.events import Input, Tick
 from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.node.local_vms import to_pause
 from coroctl.decision.vms.state import VmStepContext
-from coroctl.decision.vms.types import NOTHING, NodeFailed, Opened, Operation, Position, Seen, Wanted
+from coroctl.decision.vms.types import NOTHING, Forgotten, NodeFailed, Opened, Operation, Position, Seen, Wanted
 from coroctl.model import Role
 from coroctl.sim.clock import MS, SECOND
 
@@ -21,11 +21,18 @@ if TYPE_CHECKING:
     from coroctl.decision.operator_requests import Answer
     from coroctl.decision.vms.inventory import Inventory
     from coroctl.decision.vms.state import VmState
+    from coroctl.decision.vms.types import Domain, ManagedVm
     from coroctl.model import NodeId
     from tests.simulator.checker import Checker
     from tests.simulator.node import Node
 
 PAUSED_WITHIN_US = 10 * SECOND
+NAMESAKE = "the namesake of "
+
+
+def guest_of(domain: Domain) -> str:
+    """Return the name that a guest had at first, which its UUID keeps. A namesake is another guest."""
+    return domain.uuid.removeprefix("uuid of ")
 
 
 class Made(NamedTuple):
@@ -46,6 +53,8 @@ class VmChecker:
         self.good: set[str] = set()
         """Request ids that were answered ok."""
         self.refused: set[str] = set()
+        self.may_change_nothing: set[str] = set()
+        """Request ids of stops and starts, which are ok without an operation if no VM needs one."""
         self.opened: list[Position] = []
         self.had: dict[Position, Inventory] = {}
         """The inventory at each position, as the first node had it that was there: the position's maker."""
@@ -76,7 +85,7 @@ class VmChecker:
             self.checker.violated("M6", f"{name} goes on on {sim_node.node} with a memory that is {late} ms too old")
         for other in self.checker.cluster.everywhere():
             share_disks = all(map(self.checker.cluster.power.has_disks, (sim_node, other)))
-            if other is not sim_node and share_disks and name in other.vm_core.hypervisor.running():
+            if other is not sim_node and share_disks and other.vm_core.hypervisor.runs(name):
                 self.checker.violated("P2", f"{name} runs on {sim_node.node} and {other.node}")
 
     def rests(self, sim_node: Node, since: int) -> None:
@@ -139,6 +148,13 @@ class VmChecker:
             if self.only_copy.get(name) == vm.node and (vm.seen is Seen.RUNNING or vm.wanted is Wanted.RUNNING):
                 del self.only_copy[name]
 
+    # M11
+
+    def forgets(self, sim_node: Node, vm: ManagedVm | None) -> None:
+        """M11: the definition of a VM that leaves the inventory is in a file."""
+        if vm is not None and vm.xml not in sim_node.vm_core.archives:
+            self.checker.violated("M11", f"{sim_node.node} forgets {vm.name}, and has not saved its definition")
+
     # I3
 
     def follows(self, sim_node: Node, former: Position, inventory: Inventory) -> None:
@@ -167,6 +183,8 @@ class VmChecker:
             former = operation.position
             if isinstance(change, NodeFailed):
                 self.node_failed(operation, after.replica.inventory)
+            elif isinstance(change, Forgotten):
+                self.forgets(sim_node, before.replica.inventory.vms.get(change.name))
 
     def note(self, sim_node: Node, operation: Operation, on: Position) -> None:
         """Record one operation. P3: no other one has its position, and whatever was answered ok is before it."""
@@ -198,13 +216,13 @@ class VmChecker:
             self.checker.violated("P3", f"{where}, and {' '.join(lost)} was ok and is lost")
 
     def answered(self, answer: Answer) -> bool:
-        """Record an answer to an operator. Return whether an operation was made for the request."""
+        """Record an answer to an operator. Return whether the request is the VM core's business alone."""
         made = self.asked.get(answer.id)
         if answer.verdict is Verdict.OK and made is not None:
             self.good.add(answer.id)
         if answer.verdict is Verdict.REFUSED and made is not None:
             self.checker.violated("P3", f"{answer.id} was refused, and {made} is its operation")
-        return made is not None
+        return made is not None or answer.id in self.may_change_nothing
 
     # In the end
 
@@ -230,13 +248,16 @@ class VmChecker:
             if state is not None and state.local.remembered.paused and one.node in awake:
                 self.checker.violated("liveness", f"{one.node} left {sorted(state.local.remembered.paused)} paused")
         for vm in inventory.vms.values():
-            places = [
-                (one.node, one.vm_core.hypervisor.all[vm.name].domain.seen)
-                for one in cluster.sim_nodes.values()
-                if vm.name in one.vm_core.hypervisor.all
-            ]
-            # A suspended node destroys VMs that it does not own any more only when it is resumed (M3).
-            there = [(node, seen) for node, seen in places if node in awake or seen is Seen.RUNNING]
-            wanted = [(vm.node, Seen.RUNNING)]
-            if vm.node in awake and vm.wanted is Wanted.RUNNING and there != wanted:
-                self.checker.violated("liveness", f"{vm.name} is {there}, and belongs to {vm.node}")
+            self.is_in_place(vm, awake)
+
+    def is_in_place(self, vm: ManagedVm, awake: set[NodeId]) -> None:
+        """The owner alone has the VM, in its wanted state. A stopped VM must not be left in the inventory alone."""
+        copies = {node: one.vm_core.hypervisor.find(vm) for node, one in self.checker.cluster.sim_nodes.items()}
+        places = [(node, copy.domain.seen) for node, copy in copies.items() if copy is not None]
+        # A suspended node destroys VMs that it does not own any more only when it is resumed (M3).
+        there = [(node, seen) for node, seen in places if node in awake or seen is Seen.RUNNING]
+        if vm.node in awake and vm.wanted is Wanted.RUNNING and there != [(vm.node, Seen.RUNNING)]:
+            self.checker.violated("liveness", f"{vm.name} is {there}, and belongs to {vm.node}")
+        is_defined_and_off = (vm.node, Seen.OFF) in places and not vm.is_stopping
+        if vm.wanted is Wanted.OFF and (vm.node in awake or not vm.node) and not is_defined_and_off:
+            self.checker.violated("liveness", f"{vm.name} is {there}, and should be off on {vm.node}")

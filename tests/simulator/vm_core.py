@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.vms import actions, events
 from coroctl.decision.vms.actions import VmCommand
 from coroctl.model import Role
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.vm_core import ForVmCore, Kept, SimVmCore
 from tests.simulator.hypervisor import Hypervisor
+from tests.simulator.vm_checker import NAMESAKE, guest_of
 
 if TYPE_CHECKING:
     from coroctl.decision.state import State
@@ -45,6 +47,28 @@ class VmCore(SimVmCore):
         super().start()
         self.sim_node.cluster.power.arm(self.sim_node)
 
+    def show(self) -> None:
+        if self.sim_node.state is not None and self.sim_node.cluster.hypervisors:
+            self.deliver(self.hypervisor.report())
+
+    def read(self, incarnation: int, action: actions.ReadDomain) -> None:
+        there = self.sim_node.cluster.sim_nodes.get(action.node)
+        found = there.vm_core.hypervisor.all.get(action.name) if there is not None else None
+        if there is not None and there.vm_core.hypervisor.is_away:
+            self.deliver_to(incarnation, events.Failed(action.number, "libvirtd is not running"))
+        elif found is not None and guest_of(found.domain).startswith(NAMESAKE):
+            # The checker knows each managed guest by its first name.
+            self.deliver_to(incarnation, events.Failed(action.number, "the simulator does not adopt a namesake"))
+        else:
+            super().read(incarnation, action)
+
+    def archive(self, action: actions.KeepDefinition) -> None:
+        disk = self.sim_node.disk
+        if disk.full:
+            self.later(disk.fsync_us, events.Failed(action.number, "no space left on device"))
+        else:
+            super().archive(action)
+
     def found(self) -> Start:
         problem, self.problem = self.problem, ""
         return super().found()._replace(lost=bool(problem), problem=problem)
@@ -61,6 +85,8 @@ class VmCore(SimVmCore):
 
     def feed(self, event: events.Event) -> None:
         lease = self.sim_node.state
+        if isinstance(event, events.VmRequest) and event.verb in (ChangeKind.VM_STOP, ChangeKind.VM_START):
+            self.sim_node.cluster.checker.vms.may_change_nothing.add(event.id)
         if self.state is not None and lease is not None:
             super().feed(event)
             self.watch(lease.environment.role is Role.SUSPENDED)

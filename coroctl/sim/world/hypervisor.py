@@ -57,6 +57,7 @@ class SimHypervisor:
     def __init__(self, sim_node: SimNode) -> None:
         self.sim_node = sim_node
         self.all: dict[str, SimVm] = {}
+        """By their names in libvirt."""
         self.busy: dict[str, int] = {}
         """When the last command to each VM ends. The commands to one VM are carried out one after the other."""
 
@@ -65,6 +66,13 @@ class SimHypervisor:
         used = sum(vm.memory_mib for vm in self.all.values() if vm.domain.seen in LIVE)
         domains = tuple(vm.domain._replace(definition=vm.xml) for _, vm in sorted(self.all.items()))
         return Hypervisor(domains, max(TOTAL_MIB - used, 0))
+
+    def find(self, vm: ManagedVm) -> SimVm | None:
+        """Return the VM with that one's UUID, as the driver does."""
+        named = self.all.get(vm.name)
+        if named is not None and named.domain.uuid == vm.uuid:
+            return named
+        return next((known for known in self.all.values() if known.domain.uuid == vm.uuid), None)
 
     def put(self, vm: SimVm) -> None:
         """Define a VM or change its state."""
@@ -99,15 +107,20 @@ class SimHypervisor:
 
     def execute(self, action: Command) -> str:
         """Carry out a command. Return why it failed; empty if it did not."""
-        command, known = action.command, self.all.get(action.vm.name)
+        command = action.command
+        known = self.find(action.vm)
         if known is None and command in (VmCommand.PAUSE, VmCommand.RESUME):
             return "no such machine"
+        if known is None and command in (VmCommand.START, VmCommand.DEFINE) and action.vm.name in self.all:
+            return "another VM of that name is defined here"
         if command is VmCommand.UNDEFINE and known is not None and known.domain.seen in LIVE:
             return "it has been started meanwhile"
         if command in (VmCommand.DESTROY, VmCommand.UNDEFINE):
-            self.drop(action.vm.name)
+            if known is not None:
+                self.drop(known.domain.name)
         elif command is VmCommand.DEFINE:
-            self.put(known or defined(action.vm))
+            vm = known or defined(action.vm)
+            self.put(vm._replace(domain=vm.domain._replace(transient=False)))
         elif known is not None or command is VmCommand.START:
             self.apply(action, known)
         return ""

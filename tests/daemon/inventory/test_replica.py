@@ -31,6 +31,7 @@ from coroctl.decision.vms.types import (
     Position,
     Reported,
     Seen,
+    Stop,
     Wanted,
 )
 from coroctl.model import NodeId
@@ -52,7 +53,7 @@ vms = st.builds(
     st.sampled_from(Wanted),
     st.sampled_from(Seen),
     nodes,
-    counts,
+    st.sampled_from(Stop),
     counts,
     positions,
     nodes,
@@ -76,7 +77,7 @@ operations = st.builds(Operation, positions, changes, counts, texts)
 
 def managed_vm(name: str, node: int = 1) -> ManagedVm:
     """An ordinary one."""
-    return ManagedVm(name, f"uuid {name}", f"<domain>{name}\n</domain>", NodeId(node), memory_mib=512, priority=3)
+    return ManagedVm(name, f"uuid {name}", f"<domain>{name}\n</domain>", NodeId(node), memory_mib=512, stop=Stop.DONE)
 
 
 def made(*done: object) -> list[Operation]:

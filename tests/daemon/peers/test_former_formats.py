@@ -8,7 +8,18 @@ from coroctl.daemon.peers.codec import decode
 from coroctl.daemon.peers.former_formats import WARNINGS_SINCE_7
 from coroctl.daemon.peers.wire_format import FOR_PEOPLE, VERSIONS, ForPeople, vm_status_format
 from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
-from coroctl.decision.vms.types import BOOTING, Notice, Position, Report, Seen, VmStatus, Wait, WaitsFor, shortened
+from coroctl.decision.vms.types import (
+    BOOTING,
+    Alias,
+    Notice,
+    Position,
+    Report,
+    Seen,
+    VmStatus,
+    Wait,
+    WaitsFor,
+    shortened,
+)
 from coroctl.model import LinkPeers, VirtualIp
 
 VM_STATUS = vm_status_format(5)
@@ -29,6 +40,13 @@ def test_a_vm_status_arrives_as_it_was_sent(version: int) -> None:
     status = VmStatus(reports=reports, notices=notices, waits=(Wait(2, WaitsFor.RETRY, 9, BOOTING, booting=True),))
     codec = vm_status_format(version)
     assert decode(codec, codec.write(status)) == status
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_what_a_node_lacks_and_has_renamed_is_sent_since_version_7(version: int) -> None:
+    status = VmStatus(running=1, lacks=(7, 2**32 - 1), aliases=(Alias("a", Seen.RUNNING),))
+    codec = vm_status_format(version)
+    assert decode(codec, codec.write(status)) == (status if version >= 7 else VmStatus(running=1))
 
 
 def test_changed_definitions_and_notices_are_reports_that_match_no_grant_and_no_migration() -> None:

@@ -37,7 +37,18 @@ from coroctl.decision.lease_types import (
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.replicas.types import DataPosition, Reading, ReplicaStatus, Replication
-from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Report, Seen, VmStatus, Wait, WaitsFor
+from coroctl.decision.vms.types import (
+    EMPTY,
+    REPORTS_MAX,
+    Alias,
+    LastHeard,
+    Position,
+    Report,
+    Seen,
+    VmStatus,
+    Wait,
+    WaitsFor,
+)
 from coroctl.model import NodeId, Stale
 from tests.examples import examples
 
@@ -87,6 +98,8 @@ stocks = st.builds(
     st.lists(st.builds(LastHeard, nodes, counts, durations, st.booleans()), max_size=3).map(tuple),
     st.lists(st.builds(Wait, nodes, st.sampled_from(WaitsFor), counts, short), max_size=3).map(tuple),
     st.just(()),
+    st.lists(durations, max_size=3).map(tuple),
+    st.lists(st.builds(Alias, short, st.sampled_from(Seen)), max_size=3).map(tuple),
 )
 readings = st.builds(Reading, counts, st.none() | st.builds(DataPosition, counts, counts))
 replicas = st.builds(

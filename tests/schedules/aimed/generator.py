@@ -98,6 +98,8 @@ def set_up(director: Director) -> None:
             for name in vm_schedule.names(node):
                 director.wait(200 * MS)
                 director.ask("MACHINE_ADOPT", node, name)
+        if director.chance(0.5):
+            stories.ordinary_day(director)
 
 
 def draw_story(director: Director, number: int) -> stories.Story:

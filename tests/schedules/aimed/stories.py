@@ -8,7 +8,7 @@ from coroctl.decision.lease_types import FAILS_CHECK, LeaseState, Reason
 from coroctl.decision.settings import Fencing
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
-from tests.schedules import random_schedule, vm_schedule
+from tests.schedules import ordinary_days, random_schedule, vm_schedule
 from tests.simulator.fault_types import Kind
 from tests.simulator.migration import MigrationFault
 from tests.simulator.network import VERSION
@@ -368,11 +368,45 @@ def moving_vm(run: Director) -> None:
             run.do(Kind.PULL_SLOW, node, run.outage(), random.randint(500, 5000))
         case 7:
             run.do(Kind.REPLICA_OLD, node, run.seconds(0.05, 1))
-    (verb,) = random.choices(("MACHINE_MOVE", "MACHINE_ADOPT", "MACHINE_FORGET"), (8, 3, 1))
+        case 8:
+            daily_event(run)
+    (verb,) = random.choices(list(ordinary_days.REQUESTS), list(ordinary_days.REQUESTS.values()))
     run.ask(verb, random.choice(run.hosts), any_vm(run))
     run.wait(run.seconds(0, 0.6))
     unseat(run)
     await_successor(run)
+
+
+def daily_event(run: Director) -> None:
+    for fault in ordinary_days.event(run.random, run.hosts, 0):
+        run.do(fault.kind, fault.node, fault.us, *fault.extra)
+
+
+def ordinary_day(run: Director) -> None:
+    """Use the VMs for a while, without any failure."""
+    run.wait(SECOND)
+    for fault in ordinary_days.virsh_migrations(run.random, run.hosts, 0):
+        run.do(fault.kind, fault.node, fault.us, *fault.extra, after=fault.at)
+    run.wait(ordinary_days.MIGRATIONS_US)
+    for _ in range(run.random.randint(3, 12)):
+        daily_event(run)
+        run.wait(run.seconds(0, 1))
+
+
+def cut_after_grant(run: Director) -> None:
+    """Cut the master or the new owner off for a moment, before the others have heard of a grant."""
+
+    def owners() -> dict[str, int]:
+        state = run.cluster.sim_nodes[NodeId(run.master)].vm_core.state
+        return {name: vm.node for name, vm in state.replica.inventory.vms.items()} if state is not None else {}
+
+    name = any_vm(run)
+    former = owners().get(name, 0)
+    run.ask("MACHINE_MOVE", run.random.choice(run.hosts), name)
+    owner = run.until(lambda: owners().get(name, 0) if owners().get(name) != former else 0, 3 * SECOND)
+    if owner:
+        run.do(Kind.ISOLATE, run.random.choice((owner, run.master)), run.seconds(0.1, 3.4))
+        run.wait(run.seconds(1, 4))
 
 
 def migration_by_hand(run: Director) -> None:
@@ -426,6 +460,7 @@ STORIES: tuple[tuple[Story, float, Callable[[Director], bool]], ...] = (
     (standby_without_comparison, 0.5, lambda run: has_database(run) and not has_older_nodes(run)),
     (single_copy, 3, has_two_copies),
     (moving_vm, 20, has_vms),
+    (cut_after_grant, 5, has_vms),
     (migration_by_hand, 1, has_vms),
     (dead_host, 2, has_vms),
 )

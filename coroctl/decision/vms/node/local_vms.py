@@ -398,6 +398,8 @@ def failed(ctx: VmStepContext, name: str, command: VmCommand, why: str) -> None:
         if is_off(ctx, vm):
             give_up(ctx, vm, Seen.FAILED, why)
             allow_again(ctx, name)  # the master decides when
+    elif vm is not None and identity.stays_undefined(ctx, vm) and command is VmCommand.START:
+        allow_again(ctx, name)  # its notice says why, and how to go on
     elif command is VmCommand.MIGRATE:
         allow_again(ctx, name)  # the next request for a migration is a new one
         not_copied(ctx, name, why)
