@@ -152,6 +152,11 @@ class Cluster(NamedTuple):
         return max((self.listener.highest_nodeid, *self.lost, *(node.nodeid or 0 for node in self.nodes)))
 
     @property
+    def is_replicated_everywhere(self) -> bool:
+        """Whether every host has `replication: on`."""
+        return all(host.replication for host in self.hosts)
+
+    @property
     def has_two_synchronous_copies(self) -> bool:
         copies = sum(node.replication for node in self.nodes)
         return bool(self.listener.replica_position) and (copies, self.listener.replica_sync) == (2, 1)

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 SECTION = "corolistener"
 PORTS = "service-port"
 """This key stands for the whole section ihttpd. Its value lists the ports."""
+REPLICATION = "replication"
+"""This key stands for the key of that name in the section of every host. It can only be turned on."""
 ADDRESS_KEYS = ("cloud_ip", "cloud_ip_dev", "cloud_mask", "manager_conf")
 VALUE_BYTES = 500
 RECORDS = ("lost_nodes", "former_replica_sync", "highest_nodeid")
@@ -24,7 +26,9 @@ RECORDS = ("lost_nodes", "former_replica_sync", "highest_nodeid")
 _UNIT_TYPES = "service|target|socket|mount|automount|swap|timer|path|slice|scope|device"
 _SHORT_UNIT = re.compile(rf"(?<![^,\s])(?![^,\s]*\.({_UNIT_TYPES})(?![^,\s]))[^,\s]+")
 """Matches each name in a list of units that does not end with a unit type."""
-_KEYS = {"virtual-ip": "cloud_ip", "device": "cloud_ip_dev", PORTS: PORTS} | {key: key for key in SECTIONS[SECTION]}
+_KEYS = {"virtual-ip": "cloud_ip", "device": "cloud_ip_dev"} | {
+    key: key for key in (PORTS, REPLICATION, *SECTIONS[SECTION])
+}
 
 
 class SettingError(CoroctlError):
@@ -61,6 +65,8 @@ def parse(text: str) -> tuple[str, str]:
     if not value.isprintable() or len(value.encode()) > VALUE_BYTES:
         raise SettingError(f"a value is one line of printable text, of at most {VALUE_BYTES} bytes")
     key = key_named(word)
+    if key == REPLICATION and value != "on":  # Without any replica, the inventory of the VMs would be lost.
+        raise SettingError(f"{key} can only be set to on; to turn it off for a node, see coroctl help changes")
     return key, completed(key, value)
 
 
@@ -72,6 +78,8 @@ def completed(key: str, value: str) -> str:
 
 def applies(key: str, *, waits: bool = False) -> Applies:
     """Return when a change takes effect. With `waits`, the master keeps its former service or addresses."""
+    if key == REPLICATION:
+        return Applies.AT_ONCE
     when = Applies.WITH_SERVICE if key == PORTS else SECTIONS[SECTION][key].applies or Applies.AT_ONCE
     return when if when is not Applies.WITH_SERVICE else Applies.NEXT_MASTER if waits else Applies.AT_ONCE
 
@@ -80,6 +88,8 @@ def value_in(document: Document, key: str) -> str:
     """Return the value as the file gives it, or an empty string."""
     if key == PORTS:
         return ",".join(map(str, read_cluster(document).ihttpd_ports))
+    if key == REPLICATION:
+        return "on" if read_cluster(document).is_replicated_everywhere else ""
     return document.get(f"{SECTION}.{key}") or ""
 
 
@@ -91,7 +101,17 @@ def with_setting(document: Document, text: str) -> Document:
 def with_value(document: Document, key: str, value: str) -> Document:
     if key == PORTS:
         return _with_ports(document, value.replace(",", " ").split())
+    if key == REPLICATION:
+        return with_replication(document)
     return document.set(f"{SECTION}.{key}", value) if value else _without(document, SECTION, key)
+
+
+def with_replication(document: Document) -> Document:
+    """Return the file with `replication: on` for every host. A witness must not have it."""
+    for host in read_cluster(document).hosts:
+        if not host.replication:
+            document = document.set_in(document.sections("nodelist.node")[host.position], REPLICATION, "on")
+    return document
 
 
 def _with_ports(document: Document, ports: list[str]) -> Document:

@@ -122,6 +122,8 @@ def prompted(
                 answers[key] = said
         if key == "cloud_ip" and key in answers:
             answers |= placed(answers)
+        elif key == "cloud_ip":
+            print("There will be no virtual IP. A cluster that only runs VMs needs none; clients of a service do.")
     chosen = {}
     for node in cluster.nodes:
         if node.position in prios:

@@ -180,7 +180,7 @@ def _document(name: str, chosen: target.Target) -> Document:
 def _configure_set(commands: Verbs) -> None:
     parser = commands.add_parser("set", help=ChangeKind.SET.help)
     parser.add_argument(
-        "key", metavar="KEY", help="virtual-ip, device, service-port, or a key of the section corolistener"
+        "key", metavar="KEY", help="virtual-ip, device, service-port, replication, or a key of the section corolistener"
     )
     parser.add_argument("text", metavar="VALUE", nargs="?", help="the whole new value; separate list items with commas")
     parser.add_argument("--default", action="store_true", help="instead of VALUE: remove the key from the file")

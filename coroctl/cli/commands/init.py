@@ -59,7 +59,8 @@ def configure(parser: Parser) -> None:
     parser.epilog = (
         "With --hosts, init sets up a new cluster over ssh, and tests it:\n"
         "  coroctl init --hosts root@a,root@b,root@c --virtual-ip 10.0.0.100 --service nginx.service\n"
-        "Without it, init extends this node's corosync.conf, and prints the commands for the others.\n"
+        "libvirt hosts that only run VMs need neither an address nor a service (coroctl help vms).\n"
+        "Without --hosts, init extends this node's corosync.conf, and prints the commands for the others.\n"
         "Either way, it shows the changes and asks first.\n"
         "exit codes: 0 done, 4 refused (nothing is changed), 1 error"
     )

@@ -103,9 +103,10 @@ def _blanks(subject: Subject) -> Iterator[Remark]:
 
 @rule("no-cloud-ip")
 def _none(subject: Subject) -> Iterator[Remark]:
-    """Warn only, because this may be intended: then only the service moves."""
+    """Warn only, because this may be intended: then only the service moves. A cluster for VMs alone needs none."""
     listener = subject.cluster.listener
-    if listener.present and not listener.cloud_ip:
+    is_for_vms = not listener.service and any(node.replication for node in subject.cluster.nodes)
+    if listener.present and not listener.cloud_ip and not is_for_vms:
         yield warning(subject.line(_KEY), "corolistener has no cloud_ip: there is no virtual IP")
 
 

@@ -184,9 +184,18 @@ def _with_node(document: Document, edit: Edit) -> Document:
         raise EditRefused(f"node {edit.node} cannot be added without name and address")
     links = [(f"ring{link}_addr", address) for link, address in enumerate(addresses)]
     keys = [*links, ("name", name), ("nodeid", str(edit.node)), ("prio", str(edit.value))]
-    if read_cluster(document).listener.replica_position and edit.value and not edit.adds_witness:
-        keys.append(("replication", "on"))  # Without a copy of the data, it could never be master.
-    return with_voter(document, [*keys, *([("witness", "on")] if edit.adds_witness else [])])
+    if edit.adds_witness:
+        keys.append(("witness", "on"))
+    elif _gets_replica(read_cluster(document), edit.value):
+        keys.append(("replication", "on"))
+    return with_voter(document, keys)
+
+
+def _gets_replica(cluster: Cluster, prio: int) -> bool:
+    if cluster.listener.replica_position:
+        # Without a copy of the data, a host could never be master. With one and priority 0, it could block a failover.
+        return prio != 0
+    return cluster.is_replicated_everywhere
 
 
 def with_voter(document: Document, keys: list[tuple[str, str]]) -> Document:

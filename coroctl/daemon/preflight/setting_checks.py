@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from coroctl.daemon.preflight.inputs import Subject
+    from coroctl.model import NodeId
 
 HOSTS, IN_USE, DROPS = "hosts", "in-use", "drops"
 
@@ -79,6 +80,11 @@ def _key(subject: Subject, key: str, value: str) -> Iterator[Check]:
             f"a failover can lose commits unless {key} fits what the database enforces (coroctl help replica-program)"
         )
         yield Check("setting", Verdict.FAIL, text)
+    elif key == settable.REPLICATION and subject.plan.after.replica_sync is not None:
+        before = subject.ctx.files.settings.replicas
+        names = listed(subject.label(node) for node in subject.plan.after.replicas if node not in before)
+        text = f"with replica_position, {names} must also keep a copy of the database, and a failover can wait for it"
+        yield Check("setting", Verdict.WARN, text)
     elif key == "single_copy_after_s" and meant != "0":
         yield Check("setting", Verdict.WARN, "commits on a single copy are lost if the master's disk fails")
     elif caution := _CAUTIONS.get((key, meant)):
@@ -113,7 +119,8 @@ def _trials(subject: Subject) -> Iterator[Check]:
     """Report what the nodes have found. A check that passes is listed too, so that --force can name it."""
     trials = subject.looked_up.trials
     found = [(one.node, check) for one in trials for check in one.findings]
-    found += [(one.node, Check(HOSTS, Verdict.FAIL, f"not checked: {one.unknown}")) for one in trials if one.unknown]
+    failed = (trial for trial in trials if trial.unknown and trial.node not in _too_old(subject))
+    found += [(trial.node, Check(HOSTS, Verdict.FAIL, f"not checked: {trial.unknown}")) for trial in failed]
     absent = {one.node for one in subject.plan.after.members if not one.witness} - {one.node for one in trials}
     found += [(node, Check(HOSTS, Verdict.WARN, "not checked, because it is unreachable")) for node in sorted(absent)]
     if nothing(subject) or not trials:
@@ -129,8 +136,16 @@ def _trials(subject: Subject) -> Iterator[Check]:
             yield Check(name, Verdict.PASS, text)
 
 
+def _too_old(subject: Subject) -> set[NodeId]:
+    """Return the reachable nodes whose release can neither try this change nor, as master, make it."""
+    nodes = {trial.node for trial in subject.looked_up.trials if trial.earlier_release}
+    if _sets(subject, settable.REPLICATION) and not nothing(subject):
+        nodes |= subject.facts.before_protocol_7 & subject.ctx.heard.keys()
+    return nodes
+
+
 def _release(subject: Subject) -> Iterator[Check]:
-    if earlier := [subject.label(one.node) for one in subject.looked_up.trials if one.earlier_release]:
+    if earlier := [subject.label(node) for node in sorted(_too_old(subject))]:
         text = f"upgrade coroctl on {listed(earlier)} first, or edit corosync.conf by hand (coroctl help releases)"
         yield checks.safe("release", "", text)
 

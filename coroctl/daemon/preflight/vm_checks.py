@@ -135,7 +135,7 @@ def _inventory(subject: Subject) -> Iterator[Check]:
     if _is_awaited(subject):
         return
     if not any(member.replica for member in subject.ctx.files.settings.members):
-        yield safe("inventory", "", "no node has `replication: on`, so there is nowhere to keep an inventory")
+        yield safe("inventory", "", "no node keeps an inventory of VMs yet: run coroctl conf set replication on")
     elif is_sure(subject) or (subject.known is not None and subject.plan.verb is ChangeKind.VM_ADOPT):
         # The first adoption begins the inventory, and so needs none.
         yield Check("inventory", Verdict.PASS, "this node's inventory is up to date", safety=True)

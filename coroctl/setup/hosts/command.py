@@ -110,7 +110,8 @@ def _set_up(args: Options, recipe: Recipe | None, hosts: Sequence[Facts]) -> Non
         resumed.append(
             "An earlier release planned it, so it stops the service before testing the cluster, and has no rollback."
         )
-    if not _confirmed(args, (*plan.summary, *resumed), "Set up this cluster?"):
+    question = "Set up this cluster?" if plan.cluster.listener.cloud_ip else "Set up this cluster without a virtual IP?"
+    if not _confirmed(args, (*plan.summary, *resumed), question):
         return
     with resumable(RESUME):
         if not begun:
@@ -122,7 +123,13 @@ def _set_up(args: Options, recipe: Recipe | None, hosts: Sequence[Facts]) -> Non
             if package and host.name in uploads:
                 packages.upload(host.login, package)
     attempt(with_force(plan) if args.force else plan, hosts, progress, is_resumed=bool(begun))
-    if not proof.can_drill(plan.cluster):
+    _report_success(args, plan)
+
+
+def _report_success(args: Options, plan: Plan) -> None:
+    if not plan.cluster.listener.cloud_ip:
+        print("No VM is protected yet: set up fencing, and adopt the VMs (coroctl help vms).")
+    elif not proof.can_drill(plan.cluster):
         print("No failover was tested, because the node check chooses the master.")
     print(f"The cluster is set up. To watch it: coroctl --host {word(args.hosts[0])}")
 

@@ -13,6 +13,7 @@ from coroctl.conf.document import Document
 from coroctl.conf.files import DEFAULT_FILE, STATE
 from coroctl.conf.rules.schema import value_problem
 from coroctl.conf.schema import IHTTPD_PORTS, SECTIONS
+from coroctl.conf.settable import with_replication
 from coroctl.daemon.service import unit_checks
 from coroctl.model import NodeId
 from coroctl.setup import address_devices
@@ -30,6 +31,7 @@ from coroctl.setup.next_steps import Situation, steps_of
 from coroctl.setup.steps import Action, Copy, Phase, Run, Step, Write
 from coroctl.setup.waiting import FROM_KEEPALIVED, PLAIN
 from coroctl.shell_commands import word
+from coroctl.words import listed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -40,6 +42,8 @@ if TYPE_CHECKING:
     from coroctl.setup.options import Options
 
 _DECISIVE: Final = ("recipe", "prio", "ihttpd_port", "from_keepalived", "keepalived_instance", "second_link")
+_FOR_CLIENTS: Final = {"cloud_ip", "cloud_ip_dev", "cloud_mask", "manager_conf", "service", "standby_service"}
+"""With any of these keys, the user means to have a virtual IP."""
 _BASE: Final = """\
 totem {{
   version: 2
@@ -83,17 +87,16 @@ def plan_of(args: Options, recipe: Recipe | None, hosts: Sequence[Facts]) -> Pla
     options, servers = options_of(args, hosts), hosts[: len(args.hosts)]
     takeover = Takeover(args, recipe, servers) if args.from_keepalived else None
     args = takeover.args if takeover else args
-    keys = _keys(args)
-    virtual = [one.ip for one in virtual_ips.usable(keys["cloud_ip"])]
+    keys = _keys(args, servers)
+    virtual = [one.ip for one in virtual_ips.usable(keys.get("cloud_ip"))]
     new_ips = [ip for ip in virtual if not (takeover and takeover.manages(ip))]
     insist(text for ip in new_ips for text in checks.of_virtual_ip(hosts, ip))
     nodes = dict(zip(network.node_addresses(hosts, destinations(args), virtual), hosts, strict=True))
     second_link, link_lines = network.second_link(nodes, virtual, args.second_link)
-    devices = [keys.get("cloud_ip_dev") or network.main_device(host, keys["cloud_ip"]) for host in servers]
-    if takeover:
-        devices = [takeover.proposal.devices.get(place, device) for place, device in enumerate(devices)]
-    own = () if "cloud_ip_dev" in keys else servers[0].addresses
-    keys |= {"cloud_ip": address_devices.with_devices(keys["cloud_ip"], own), "cloud_ip_dev": devices[0]}
+    devices = _devices(keys, servers, takeover)
+    if virtual:
+        own = () if "cloud_ip_dev" in keys else servers[0].addresses
+        keys |= {"cloud_ip": address_devices.with_devices(keys["cloud_ip"], own), "cloud_ip_dev": devices[0]}
     members = [host.members(keys.get("service", "")) for host in servers]
     if members[0].listed:  # `systemctl disable` removes an alias.
         keys["service"] = " ".join(members[0].listed)
@@ -103,7 +106,7 @@ def plan_of(args: Options, recipe: Recipe | None, hosts: Sequence[Facts]) -> Pla
     conf = _conf(args, recipe, nodes, keys, devices, ports, second_link=second_link)
     now = Situation(read_cluster(Document.parse(conf.encode())), next(iter(nodes)), recipe=recipe, forced=args.force)
     insist(_problems(now, nodes, members, forced=args.force))
-    placed = (ip for ip in virtual_ips.usable(keys["cloud_ip"]) if ip.ip in new_ips)
+    placed = (ip for ip in virtual_ips.usable(keys.get("cloud_ip")) if ip.ip in new_ips)
     insist(text for ip in placed for text in taken_address.problems(servers, devices, ip, forced=args.force))
     locks = "manager_conf" in keys
     problems = dict.fromkeys(problem for found in members for problem in unit_checks.problems(found, lock_files=locks))
@@ -135,18 +138,35 @@ def plan_of(args: Options, recipe: Recipe | None, hosts: Sequence[Facts]) -> Pla
     )
 
 
-def _keys(args: Options) -> dict[str, str]:
+def _keys(args: Options, servers: Sequence[Facts]) -> dict[str, str]:
     keys = dict(args.keys)
     try:
         ips = virtual_ips.parse(keys["cloud_ip"]) if "cloud_ip" in keys else ()
     except ValueError as error:
         raise Refused(f"--virtual-ip: {error}") from None
     if not ips:
-        raise Refused("--hosts needs --virtual-ip")
+        _insist_for_vms(args, servers)
     for key, value in keys.items():
         if key != "cloud_ip" and (problem := value_problem(SECTIONS[SECTION][key], value)):
             raise Refused(f"{option_of(key)}: {problem}")
     return keys
+
+
+def _insist_for_vms(args: Options, servers: Sequence[Facts]) -> None:
+    """Raise Refused unless the virtual IP was left out on purpose. An empty one may come from an unset variable."""
+    if args.recipe or args.ihttpd_port or args.from_keepalived or args.keys.keys() & _FOR_CLIENTS:
+        raise Refused("--hosts needs --virtual-ip")
+    if names := listed(host.name for host in servers if not (host.has("libvirtd") or host.has("virtqemud"))):
+        raise Refused(f"--hosts needs --virtual-ip; or, for a cluster that only runs VMs, install libvirt on {names}")
+
+
+def _devices(keys: Mapping[str, str], servers: Sequence[Facts], takeover: Takeover | None) -> list[str]:
+    """Return each host's device for the virtual IPs; an empty string if there are none."""
+    if "cloud_ip" not in keys:
+        return ["" for _ in servers]
+    devices = [keys.get("cloud_ip_dev") or network.main_device(host, keys["cloud_ip"]) for host in servers]
+    former = takeover.proposal.devices if takeover else {}
+    return [former.get(place, device) for place, device in enumerate(devices)]
 
 
 def _ports(recipe: Recipe | None, servers: Sequence[Facts], found: Members, virtual: Sequence[str]) -> list[int]:
@@ -180,6 +200,8 @@ def _conf(
     prios = priorities(read_cluster(document), dict(args.prio))
     document = with_section(document, {**(recipe.keys if recipe else {}), **keys}, prios, ports)
     document = with_devices(document, {place: one for place, one in enumerate(devices) if one != devices[0]})
+    if not read_cluster(document).listener.replica_position:  # With it, the recipe says which hosts have a copy.
+        document = with_replication(document)
     data = with_node_keys(document, recipe.node_keys if recipe else {}).render()
     if not is_sound(data, Path("corosync.conf")):
         raise Refused("these options would produce a corosync.conf with errors")

@@ -97,8 +97,8 @@ def wait_until_ready(login: Login, lacking: Callable[[Snapshot | None], Iterator
 
 
 def can_drill(cluster: Cluster) -> bool:
-    """Return False if another program, such as Patroni, chooses the master."""
-    return cluster.listener.node_check_passes != "one"
+    """Return False if another program, such as Patroni, chooses the master, or if there is nothing to move."""
+    return cluster.listener.node_check_passes != "one" and bool(cluster.listener.cloud_ip)
 
 
 def drill(login: Login, cluster: Cluster) -> None:

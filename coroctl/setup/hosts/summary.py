@@ -21,12 +21,15 @@ def summary(now: Situation, devices: Sequence[str], wanted: Mapping[str, list[st
     cluster, listener = now.cluster, now.cluster.listener
     service = now.recipe.name if now.recipe else listener.service
     ports = f", port {listed(map(str, cluster.ihttpd_ports))}" if cluster.ihttpd_ports else ""
-    yield f"Plan: {f'{service} at' if service else 'failover of'} the virtual IP {listener.cloud_ip}{ports}"
+    if listener.cloud_ip:
+        yield f"Plan: {f'{service} at' if service else 'failover of'} the virtual IP {listener.cloud_ip}{ports}"
+    else:
+        yield "Plan: a cluster for libvirt VMs, without a virtual IP or a service"
     rows = [
         (
             node.name,
             node.address,
-            "witness" if node.witness else f"{devices[place]}, priority {node.prio}",
+            "witness" if node.witness else ", ".join(filter(None, (devices[place], f"priority {node.prio}"))),
             f"install {listed(wanted[node.name])}" if wanted[node.name] else "",
         )
         for place, node in enumerate(cluster.nodes)
@@ -44,7 +47,10 @@ def summary(now: Situation, devices: Sequence[str], wanted: Mapping[str, list[st
         yield f"A drill then moves the service to each standby and back, which interrupts it {count} times."
         if not ports:
             yield "No common service port was found, so nothing checks that clients are served: give --service-port."
-    if len(cluster.hosts) == 2 and not listener.ping_target:
+    if not listener.cloud_ip:
+        yield "If clients need an address that moves between the hosts, answer no, and give --virtual-ip."
+        yield "The VMs keep running, and are not protected until you adopt them."
+    elif len(cluster.hosts) == 2 and not listener.ping_target:
         yield "Without --ping-target, two hosts cannot tell which of them has lost the clients' network."
 
 

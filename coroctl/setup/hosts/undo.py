@@ -80,11 +80,10 @@ class Undo:
             yield "The set-up has not stopped the service, which goes on running. Files return to their former state."
             return
         is_move = "from_keepalived" in self._plan.options
-        yield (
-            "keepalived takes the virtual IP back."
-            if is_move
-            else "corolistener stops the service, and gives up the virtual IP."
-        )
+        if is_move:
+            yield "keepalived takes the virtual IP back."
+        elif self._plan.cluster.listener.cloud_ip:
+            yield "corolistener stops the service, and gives up the virtual IP."
         yield "Files and units return to their state before the set-up. Packages and data stay."
         if self._has_database:
             yield f"PostgreSQL goes on alone on {self._master}, which has the newest data. Its copies stay disabled."

@@ -34,9 +34,10 @@ def preview(tmp_path, monkeypatch, capsys):
             edit, wanted, GOOD, None, lambda data: settings._replace(failback=parsed(data).cluster.listener.failback)
         )
 
-    async def run(*words, trials=None, template=None):
+    async def run(*words, trials=None, template=None, earlier=()):
         async with simulated(tmp_path, template) as cluster:
             cluster.served[2].trials = trials or cluster.served[2].trials
+            cluster.served[2].told["before_protocol_7"] = frozenset(earlier)
             code = await Shell(cluster, 2, monkeypatch).type("conf", "set", *words, "--dry-run")
         return code, "".join(capsys.readouterr())
 
@@ -65,6 +66,9 @@ def preview(tmp_path, monkeypatch, capsys):
         (("port", "421"), 4, "on all nodes together"),
         (("keyfile", "/etc/key"), 4, "keygen --rotate"),
         (("replica_sync", "0"), 4, "can lose commits"),
+        (("replication", "on"), 0, "replication: the default -> on"),
+        (("replication", "off"), 4, "can only be set to on"),
+        (("replication", "--default"), 4, "can only be set to on"),
         (("failback", "on"), 0, "stays on node1"),
     ],
 )
@@ -87,6 +91,12 @@ async def test_the_preflight_judges_key_and_value(preview, words, code, text):
 async def test_the_preflight_reports_what_the_nodes_have_found(preview, value, trial, code, text):
     ended, said = await preview("virtual-ip", value, trials=(trial,))
     assert (ended, text in said) == (code, True), said
+
+
+async def test_replication_is_refused_beside_a_release_that_does_not_know_the_key(preview):
+    trial = SettingTrial(1, unknown="replication is a setting of one node")
+    code, said = await preview("replication", "on", trials=(trial,), earlier={1})
+    assert (code, "upgrade coroctl on node1 first" in said, trial.unknown in said) == (4, True, False), said
 
 
 async def test_only_the_daemons_user_may_preview_a_setting(preview, monkeypatch):

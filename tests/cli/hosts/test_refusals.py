@@ -22,6 +22,7 @@ CONF = f"totem {{\ncluster_name: web\n}}\nnodelist {{\n{SECTIONS}}}\n"
 PLAN = Plan("1f", {"hosts": "a,b,c", "cloud_ip": "10.0.0.100", "port": "420"}, NODES, CONF, (), (), (), ())
 SET_UP = {DEFAULT_FILE: CONF, "plan.json": json.dumps(typed_json.plain(PLAN)), "/marks": "begun finished"}
 RECIPE = ("--recipe", "postgresql-replicated")
+LIBVIRT = {"command -v libvirtd": ""}
 DATABASE = {
     "-C data_directory": "/data\n",
     "/bin/postgres": "",
@@ -47,13 +48,59 @@ class Scripted(Login):
 def init(monkeypatch, capsys):
     """Return a function that checks the exit code of a dry run, and returns all of its output."""
 
-    def run(*words, code=4, common=(), **own):
+    def run(*words, code=4, common=(), address=("--virtual-ip", "10.0.0.100"), **own):
         hosts = [Scripted(name, dict(common) | own.get(name, {})) for name in NODES]
         monkeypatch.setattr(command, "logins", lambda _: nullcontext(hosts))
-        assert main(["init", "--hosts", "a,b,c", "--virtual-ip", "10.0.0.100", "--dry-run", *words]) == code
+        assert main(["init", "--hosts", "a,b,c", *address, "--dry-run", *words]) == code
         return "".join(capsys.readouterr())
 
     return run
+
+
+@pytest.fixture
+def planned(monkeypatch):
+    """Return a list that receives the cluster of each plan."""
+    clusters = []
+    make_plan = command.plan_of
+
+    def plan_of(*arguments):
+        plan = make_plan(*arguments)
+        clusters.append(plan.cluster)
+        return plan
+
+    monkeypatch.setattr(command, "plan_of", plan_of)
+    return clusters
+
+
+def test_libvirt_hosts_need_no_virtual_ip(init, planned):
+    said = init(code=0, address=(), a=LIBVIRT, b=LIBVIRT, c={"command -v virtqemud": ""})
+    assert "Plan: a cluster for libvirt VMs, without a virtual IP or a service" in said
+    assert "warning" not in said
+    assert "drill" not in said
+    [cluster] = planned
+    assert cluster.listener.cloud_ip is None
+    assert cluster.is_replicated_everywhere
+
+
+def test_a_forgotten_virtual_ip_is_noticed(init):
+    assert "needs --virtual-ip; or, for a cluster that only runs VMs, install libvirt on b and c" in init(
+        address=(), a=LIBVIRT
+    )
+    for words in (("--service", "nginx"), RECIPE, ("--service-port", "80"), ("--device", "eth0"), ("--virtual-ip", "")):
+        assert init(*words, address=(), common=LIBVIRT).endswith("--hosts needs --virtual-ip\n")
+
+
+def test_a_witness_needs_no_libvirt_and_gets_no_replication(monkeypatch, planned):
+    hosts = [Scripted("a", LIBVIRT), Scripted("b", LIBVIRT), Scripted("c", {})]
+    monkeypatch.setattr(command, "logins", lambda _: nullcontext(hosts))
+    assert main(["init", "--hosts", "a,b", "--witness", "c", "--dry-run"]) == 0
+    assert [node.replication for node in planned[0].nodes] == [True, True, False]
+
+
+def test_a_host_that_is_never_master_gets_the_inventory_but_no_copy_of_a_database(init, planned):
+    init("--prio", "c=0", "--force", code=0)
+    init("--prio", "c=0", "--force", *RECIPE, code=0, common=DATABASE)
+    assert [cluster.nodes[2].replication for cluster in planned] == [True, False]
 
 
 def test_an_older_coroctl_is_upgraded(init, tmp_path):

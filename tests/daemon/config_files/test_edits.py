@@ -7,7 +7,7 @@ import pytest
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
 from coroctl.daemon.config_files.edits import EditRefused, edited, restored
-from coroctl.decision.operator_requests import ChangeKind, Edit
+from coroctl.decision.operator_requests import AS_WITNESS, ChangeKind, Edit
 from coroctl.model import NodeId
 from tests.conf.samples import GOOD, changed
 
@@ -110,6 +110,23 @@ def test_a_new_node_that_may_be_master_gets_a_copy_of_the_database(prio: int) ->
     before = Document.parse(GOOD).set("corolistener.replica_position", "/usr/bin/position").render()
     after = edited(before, Edit(ChangeKind.NODE_ADD, NodeId(8), prio, text="n8 10.0.0.8"))
     assert read_cluster(Document.parse(after)).nodes[-1].replication is bool(prio)
+
+
+def replicas(data: bytes) -> list[int | None]:
+    return [node.nodeid for node in read_cluster(Document.parse(data)).nodes if node.replication]
+
+
+def test_replication_is_turned_on_for_every_host_but_not_for_a_witness() -> None:
+    before = changed("prio: 10\n", "prio: 0\n    witness: on\n")
+    assert replicas(edited(before, Edit(ChangeKind.SET, NodeId(0), text="replication on"))) == [7, 9]
+
+
+def test_a_new_host_gets_replication_if_all_others_have_it() -> None:
+    everywhere = edited(GOOD, Edit(ChangeKind.SET, NodeId(0), text="replication on"))
+    host = Edit(ChangeKind.NODE_ADD, NodeId(8), 0, text="n8 10.0.0.8")
+    assert replicas(edited(everywhere, host)) == [7, 9, 13, 8]
+    assert replicas(edited(everywhere, host._replace(text=f"{host.text} {AS_WITNESS}"))) == [7, 9, 13]
+    assert replicas(edited(changed("prio: 40", "prio: 40\n    replication: on"), host)) == [9]
 
 
 def test_a_node_is_added_with_an_address_for_each_link() -> None:

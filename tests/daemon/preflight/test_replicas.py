@@ -152,6 +152,21 @@ def test_a_restore_that_changes_a_maintenance_must_be_forced(record: Maintenance
     assert "maintenance" not in [one.name for one in found.failing(("maintenance",))]
 
 
+@pytest.mark.parametrize(("lag", "verdict"), [(0, Verdict.PASS), (4096, Verdict.FAIL)])
+def test_replication_for_every_host_is_checked_as_a_change_of_the_copies(lag: int, verdict: Verdict) -> None:
+    cluster = cluster_after("cluster nodes=3 lease=1000 replicas=2 sync=1\nend 6")
+    sim_node = cluster.sim_nodes[NodeId(2)]
+    assert sim_node.state is not None
+    before = sim_node.state.files.settings
+    after = before._replace(members=tuple(member._replace(replica=True) for member in before.members))
+    plan = Plan(Edit(ChangeKind.SET, NodeId(0), text="replication on"), NodeId(0), after, before.identity)
+    facts = DaemonFacts("c", replicas={NodeId(2): following(0), NodeId(3): following(lag)})
+    looked_up = LookedUp(Draft(keys=(("replication", "", "on"),)), Fit(""), Lookup())
+    found = run_checks(sim_node.state, sim_node.clock.read(cluster.timeline.now), facts, plan, None, looked_up, None)
+    assert check(found, "copies")[0] is verdict
+    assert "node 1 must also keep a copy of the database" in check(found, "setting")[1]
+
+
 def test_a_preflight_says_that_two_copies_survive_no_failure():
     result = preflight(
         "cluster nodes=3 lease=1000 replicas=2 sync=1 witness=1\nend 6", ChangeKind.PROMOTE, 2, following(0)
