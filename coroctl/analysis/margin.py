@@ -13,9 +13,10 @@ from coroctl.analysis.takeover import MAY_NOT_SERVE, may_fence, obstacles
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.forecast import SENTENCES, Note, sentence
 from coroctl.model import NodeStatus, ReplicaHealth, Stale, rank
+from coroctl.model.inventory_votes import votes_to_open
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Collection, Iterable, Iterator, Mapping
 
     from coroctl.analysis.forecast.values import Question
     from coroctl.model import Manager, Mastership, Node, NodeId, Snapshot
@@ -272,21 +273,28 @@ def _replicas(snapshot: Snapshot) -> int:
     return sum(node.replica is not None for node in snapshot.nodes)
 
 
+def inventory_survives(snapshot: Snapshot, voters: Collection[NodeId]) -> bool:
+    """Return whether a new master could open the VM inventory with these nodes; True if there is none."""
+    votes, needed = _inventory_votes(snapshot, {node.nodeid: node.votes or 0 for node in snapshot.nodes}, voters)
+    return sum(votes.values()) >= needed
+
+
 def _of_inventory(snapshot: Snapshot, serving: Serving) -> Iterator[tuple[NodeId, Note]]:
-    votes, needed = _inventory_votes(snapshot, serving)
+    votes, needed = _inventory_votes(snapshot, serving.weights, serving.voters)
     if sum(votes.values()) - votes.get(serving.master, 0) < needed:
         yield serving.master, Note("vm-no-inventory")
 
 
-def _inventory_votes(snapshot: Snapshot, serving: Serving) -> tuple[dict[NodeId, int], int]:
+def _inventory_votes(
+    snapshot: Snapshot, weights: Mapping[NodeId, int], voters: Collection[NodeId]
+) -> tuple[dict[NodeId, int], int]:
     """Return the votes of the VM inventory's present replicas, and how many a new master needs to open it (I2)."""
-    summary, weights = snapshot.vm_summary, serving.weights
+    summary = snapshot.vm_summary
     if summary is None or not (summary.managed or summary.position not in ("", "0.0")):
         return {}, 0
     replicas = {node.nodeid: weights.get(node.nodeid, 0) for node in snapshot.nodes if node.replication or node.witness}
-    needed = sum(weights.values()) - _lease_votes(serving)[1] + 1
-    present = {node: votes for node, votes in replicas.items() if node in serving.voters}
-    return present, needed if sum(replicas.values()) >= needed else 0
+    present = {node: votes for node, votes in replicas.items() if node in voters}
+    return present, votes_to_open(sum(weights.values()), sum(replicas.values()))
 
 
 def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) -> Iterator[tuple[NodeId, Note]]:
@@ -315,7 +323,7 @@ def _spares(snapshot: Snapshot, serving: Serving) -> Iterator[int]:
     assert snapshot.mastership is not None
     votes, majority = _lease_votes(serving)
     yield spare(votes.values(), sum(votes.values()), majority)
-    votes, needed = _inventory_votes(snapshot, serving)
+    votes, needed = _inventory_votes(snapshot, serving.weights, serving.voters)
     if needed:
         yield spare(votes.values(), sum(votes.values()), needed)
     successors = _successors(snapshot, serving)

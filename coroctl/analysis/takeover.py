@@ -41,6 +41,9 @@ class Obstacle(NamedTuple):
     """It follows the node's name and a colon."""
 
 
+LACKS_FOR_VM: Final = Obstacle(Takeover.PARTIAL, "lacks-for-vm", "lacks something that a VM needs")
+
+
 def obstacles(snapshot: Snapshot, node: Node, kinds: Collection[Takeover] = tuple(Takeover)) -> list[Obstacle]:
     """Return what of these kinds keeps the node from taking over, the gravest first. A ready standby has nothing."""
     found = [*_of_presence(node), *_of_election(snapshot, node)]
@@ -155,6 +158,6 @@ def _of_copy(replica: Replica | None) -> Iterator[Obstacle]:
 
 def _of_recovery(snapshot: Snapshot, node: Node) -> Iterator[Obstacle]:
     if snapshot.vm_summary is not None and node.nodeid in snapshot.vm_summary.lacking:
-        yield Obstacle(Takeover.PARTIAL, "lacks-for-vm", "lacks something that a VM needs")
+        yield LACKS_FOR_VM
     if snapshot.master is not None and not may_fence(snapshot, node, snapshot.master):
         yield Obstacle(Takeover.PARTIAL, "cannot-fence", "cannot fence the master")

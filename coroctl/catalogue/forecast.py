@@ -29,8 +29,14 @@ class Note(NamedTuple):
 
 
 def sentence(note: Note, names: Names) -> str:
-    """Return the note's sentence. Its fields `wait` and `barred` have codes of catalogue/reasons.py."""
-    fields = dict(note.fields)
+    """Return the note's sentence.
+
+    Its fields `wait` and `barred` have codes of catalogue/reasons.py, and `hosts` has codes of `SENTENCES`.
+    """
+    fields = {key: sentence(value, names) if isinstance(value, Note) else value for key, value in note.fields.items()}
+    if "hosts" in fields:
+        hosts = (Note(code, {"nodes": nodes, "what": what}) for code, nodes, what in fields["hosts"])
+        fields["hosts"] = "; ".join(sentence(host, names) for host in hosts)
     if "wait" in fields:
         fields["wait"] = reasons.sentence(fields["wait"])
     if "barred" in fields:

@@ -53,6 +53,7 @@ _ANSWERS: Final = {
     "recovery-in-progress": "the recovery of {nodes:nodes} is not complete",
     "transition": "{names:names} {names:verb is/are} starting, stopping or moving",
     "vms-moving": "the move of {names:names} is in progress, and is not part of the forecast",
+    "vms-stopping": "{names:names} {names:verb is/are} still shutting down",
     "vms-unaccounted": "{names:names} {names:verb is/are} stopped, and may have been migrated to {nodes:nodes}",
     "failed-there": "{names:names} {names:verb has/have} failed there, and may fail to stop",
     "failed-there/guest": "{names:names} {names:verb has/have} failed there, and may fail to move",
@@ -85,7 +86,7 @@ _FIRST_STEPS: Final = {
         "wait until `coroctl status` shows that the cluster has settled, and ask again",
         (
             "change-in-progress recovery-in-progress transition vms-moving no-master-now views-differ "
-            "may-have-failed other-shutdown still-checking"
+            "may-have-failed other-shutdown still-checking vms-stopping"
         ),
     ),
     "do-end-maintenance": (
@@ -97,6 +98,10 @@ _FIRST_STEPS: Final = {
         "successor-failed",
     ),
     "do-list-vms": ("check `virsh list` on {nodes:nodes}", "vms-unaccounted"),
+    "do-free-vms": (
+        "repair that (see `coroctl vms`), or stop such a VM with `coroctl vm stop`; then ask again",
+        "vms-cannot-move vm-no-host",
+    ),
     "do-check-replicas": (
         "wait until the replicas have caught up, or repair them; with only two, see `coroctl help two-hosts`",
         "too-few-copies",

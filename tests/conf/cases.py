@@ -184,6 +184,13 @@ OURS = [
     _error("cloud_mask 0", with_keys("corolistener", "cloud_mask: 0"), "value", 37, "1 to 32"),
     _error("cloud_mask 33", with_keys("corolistener", "cloud_mask: 33"), "value", 37, "1 to 32"),
     _warning("replicas in a minority", changed("suspended: off", "replication: on"), "replicas", 21, "1 of 3 votes"),
+    _warning(
+        "replicas on two of three hosts",
+        changed("prio: 40", "replication: on", changed("suspended: off", "replication: on")),
+        "replicas",
+        21,
+        "no VM is recovered",
+    ),
     _error("device name over 15", with_keys("corolistener", "cloud_ip_dev: a234567890123456"), "value", 37, "15"),
     _error("device name with /", with_keys("corolistener", "cloud_ip_dev: ../eth0"), "value", 37, "no /"),
     _error("service with ../", changed("vmmgr.service", "../vmmgr.service"), "value", 38, "cannot contain /"),

@@ -7,8 +7,9 @@ from coroctl.daemon.status.vms import inventory_json
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import Fencing, Settings
+from coroctl.decision.vms.events import Inspected
 from coroctl.decision.vms.facts import facts_of
-from coroctl.decision.vms.types import Seen
+from coroctl.decision.vms.types import LACKS, Notice, Seen
 from coroctl.demo import simulated
 from coroctl.sim.clock import SECOND
 from coroctl.sim.world.hypervisor import sim_vm
@@ -31,6 +32,13 @@ def running(nodes=3, vms=(), settings=FENCED, *, seed=1, watchdog_s=0, **options
         cluster.ask(cluster.holder().node, ChangeKind.VM_ADOPT, node, name=name)
     cluster.run(SECOND)
     return cluster
+
+
+def lack(cluster, node, **missing):
+    """Let a node report what it is missing for each of these VMs, and nothing else."""
+    notices = tuple(Notice(name, LACKS + what) for name, what in missing.items())
+    cluster.sim_nodes[node].vm_core.deliver(Inspected(notices, frozenset(missing)))
+    cluster.run(SECOND)
 
 
 def report(cluster):

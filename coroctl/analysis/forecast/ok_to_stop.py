@@ -61,8 +61,8 @@ def answer(snapshot: Snapshot, forecast: Forecast) -> Answer:
     obstacles = [*_quorum_obstacles(snapshot, asked, effects), *_losses(forecast), *_unfinished(snapshot, asked)]
     if snapshot.mastership is not None:
         obstacles += _corolistener_obstacles(snapshot, snapshot.mastership, asked)
-    obstacles += [note for note in assumptions if note.code == "vms-moving"]
-    obstacles += [note for note in effects if note.code == "ceph-objects"]
+    obstacles += [note for note in assumptions if note.code in ("vms-moving", "vms-stopping")]
+    obstacles += [note for note in effects if note.code in ("ceph-objects", "vms-cannot-move", "inventory-closed")]
     obstacles += [note for note in forecast.unknowns if note.code == "successor-failed"]
     if not obstacles and forecast.outcome in (Outcome.DEGRADED, Outcome.DOWN):
         obstacles.append(Note("something-stops"))

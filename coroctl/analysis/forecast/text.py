@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 MOST_NAMES = 6
 
 _OUT_OF_REACH = ("master-cut-off", "master-unreachable")
+_IN_HEADLINE = ("commits-wait", "commits-pause", "inventory-closed")
 
 
 def sentence(note: Note, snapshot: Snapshot) -> str:
@@ -63,7 +64,7 @@ def headline(found: Forecast, snapshot: Snapshot) -> str:
         parts.append(f"{_counted(moved)} {agreeing(len(moved), 'restarts', 'restart')}{_after(last_s)}")
     if live := [move for move in found.moves if move.live]:
         parts.append(f"{_counted(live)} {agreeing(len(live), 'migrates', 'migrate')} live")
-    parts += [sentence(note, snapshot) for note in found.effects if note.code in ("commits-wait", "commits-pause")]
+    parts += [sentence(note, snapshot) for note in found.effects if note.code in _IN_HEADLINE]
     return "; ".join(parts) or "; ".join(sentence(note, snapshot) for note in found.effects) or "the cluster recovers"
 
 

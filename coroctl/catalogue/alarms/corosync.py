@@ -130,7 +130,7 @@ ROWS = (
         "set up a fence agent or a watchdog on each host; see coroctl help fencing"),
     Row("margin.inventory", LAST_SPARE,
         "if {node:node} fails, too few replicas of the VM inventory are left to fail over",
-        "bring the missing replicas back, or give more nodes replication: on; see coroctl help vms", on=ANY_NODE),
+        "bring the missing replicas back, and give every host replication: on; see coroctl help vms", on=ANY_NODE),
     Row("margin.vms", LAST_SPARE, "if {node:node} fails, no other node can start {vm}",
         "free or add memory on another node, start libvirt there, or provide what a warning about {vm} names"),
     Row("margin.copies", LAST_SPARE, "commits need the copies on {nodes:nodes}: if one fails, writes wait",

@@ -68,12 +68,17 @@ def _nodes(snapshot: Snapshot, lists: Sequence[str]) -> tuple[NodeId, ...]:
     return tuple(sorted({find_node(snapshot, word.strip()) for words in lists for word in words.split(",")}))
 
 
+def _is_note(value: object) -> bool:
+    return isinstance(value, dict) and value.keys() == set(Note._fields)
+
+
 def document(found: Forecast, snapshot: Snapshot) -> dict[str, Any]:
     """Return the forecast as JSON values. Each note has its sentence beside its code."""
 
     def worded(value: Any) -> Any:
-        if isinstance(value, dict) and value.keys() == set(Note._fields):
-            return value | {"text": text.sentence(Note(**value), snapshot)}
+        if _is_note(value):
+            fields = {key: Note(**item) if _is_note(item) else item for key, item in value["fields"].items()}
+            return value | {"text": text.sentence(Note(value["code"], fields), snapshot)}
         if isinstance(value, dict):
             return {key: worded(item) for key, item in value.items()}
         return [worded(item) for item in value] if isinstance(value, list) else value

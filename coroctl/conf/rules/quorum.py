@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coroctl.conf.lint_input import Remark, Subject, error, rule, warning
+from coroctl.model.inventory_votes import votes_to_open
 from coroctl.words import plural, quoted
 
 PROVIDER = "corosync_votequorum"
@@ -107,17 +108,20 @@ def _device(subject: Subject) -> Iterator[Remark]:
 def _replicas(subject: Subject) -> Iterator[Remark]:
     """An acknowledged change of the inventory is on every replica that was heard, and two majorities share a node."""
     cluster = subject.cluster
-    votes = sum(node.votes for node in cluster.nodes if node.replication or node.witness)
-    if (
-        not subject.ours
-        or not any(node.replication for node in cluster.nodes)
-        or not votes
-        or votes >= cluster.majority
-    ):
+    if not subject.ours or not any(node.replication for node in cluster.nodes):
         return
-    message = f"the nodes with replication: on have {votes} of {cluster.votes} votes, and can all be lost"
+    votes = sum(node.votes for node in cluster.nodes if node.replication or node.witness)
     line = next(entry.line for node in subject.nodes if (entry := node.entry("replication")) and entry.value == "on")
-    yield warning(line, message, "replication: on for nodes that are a majority")
+    message = f"the nodes with replication: on have {votes} of {cluster.votes} votes"
+    advice = "replication: on for every host"
+    largest = max((node.votes for node in cluster.hosts if node.replication and node.prio != 0), default=0)
+    is_too_few = votes - largest < votes_to_open(cluster.votes, votes)
+    # With replica_position, the key also says which hosts have a database. If there are VMs too, the margin warns.
+    is_avoidable = not cluster.listener.replica_position and not all(node.replication for node in cluster.hosts)
+    if 0 < votes < cluster.majority:
+        yield warning(line, f"{message}, and can all be lost", advice)
+    elif is_too_few and is_avoidable:
+        yield warning(line, f"{message}: if the master is one of them and fails, no VM is recovered", advice)
 
 
 @rule("no-failover")

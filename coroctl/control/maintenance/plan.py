@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis import vm_targets
 from coroctl.catalogue.row import word_for
 from coroctl.changes import Check, Effect, Verdict
 from coroctl.control.maintenance import steps
@@ -15,6 +16,7 @@ from coroctl.words import agreeing, listed
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from coroctl.analysis.vms import VmView
     from coroctl.control.maintenance.steps import Situation, Trip
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import NodeId
@@ -24,6 +26,8 @@ RESTART: Final = "restart"
 OK_TO_STOP: Final = "ok-to-stop"
 COMMAND: Final = "command"
 JOINED: Final = "joined"
+MOVABLE: Final = "movable"
+RETURN: Final = "return"
 _AWAITED: Final = Check(READY, Verdict.PASS, "the maintenance ends when the node is eligible, and its copy is current")
 _names: Final = partial(listed, most=9)
 
@@ -32,11 +36,13 @@ def to_leave(situation: Situation, nodeid: NodeId, suspension: PreflightResult, 
     """Extend the preflight of the node's suspension. `objection`: why it may not stop once its VMs have left."""
     node, name = situation.node(nodeid), situation.name(nodeid)
     trips = steps.departures(situation, nodeid)
-    is_out = nodeid in situation.closed() and not trips and bool(suspension.nothing)
+    is_out = nodeid in situation.closed() and not situation.active_on(nodeid) and bool(suspension.nothing)
     checks = (
         *(one for one in suspension.checks if one.name != "machines"),
-        *_reachable(situation, nodeid, trips, suspension, is_out=is_out),
-        *_room(trips, has_targets=bool(steps.room(situation, nodeid))),
+        *_reachable(situation, nodeid, suspension, is_out=is_out),
+        *_room(trips, has_targets=bool(vm_targets.free_memory(situation.snapshot, {nodeid}))),
+        *movable(situation, trips),
+        *_one_way(situation, nodeid, trips),
         *_stopped(trips),
         restart(trips),
         _verdict(OK_TO_STOP, objection, f"the cluster keeps running without {name}"),
@@ -78,8 +84,9 @@ def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult,
         _verdict(JOINED, steps.why_not_back(situation, node), f"{name} is online", safety=True),
         *([Check(COMMAND, Verdict.FAIL, pending)] if stage is Stage.COMMAND else []),
         *_room_at_home(situation, nodeid, trips),
+        *_left_away(situation, trips),
         *_stopped(trips),
-        restart(trips, "; --leave-vms leaves them where they are"),
+        restart([trip for trip in trips if trip.target is not None], "; --leave-vms leaves them where they are"),
         _AWAITED,
     )
     told = [one for one in resumption.effects if one.what in ("address", "manager")]
@@ -103,7 +110,7 @@ def stays(name: str) -> str:
 
 
 def restart(trips: Sequence[Trip], hint: str = "") -> Check:
-    names = _names(one.vm.name for one in trips if not one.is_live and one.vm.state != "off")
+    names = _names(trip.vm.name for trip in trips if trip.restarts)
     wrong = f"cannot move live, and would be shut down and started again: {names}{hint}" if names else ""
     return _verdict(RESTART, wrong, "no VM has to be restarted")
 
@@ -112,9 +119,7 @@ def _verdict(name: str, wrong: str, well: str, *, safety: bool = False) -> Check
     return Check(name, Verdict.FAIL if wrong else Verdict.PASS, wrong or well, safety)
 
 
-def _reachable(
-    situation: Situation, nodeid: NodeId, trips: Sequence[Trip], suspension: PreflightResult, *, is_out: bool
-) -> Iterator[Check]:
+def _reachable(situation: Situation, nodeid: NodeId, suspension: PreflightResult, *, is_out: bool) -> Iterator[Check]:
     node, name = situation.node(nodeid), situation.name(nodeid)
     if not is_out and (node.status is not NodeStatus.JOINED or node.role is None):
         hint = (
@@ -123,18 +128,39 @@ def _reachable(
             else f"; coroctl suspend {word_for(name)} keeps it out of service"
         )
         yield Check("node", Verdict.FAIL, f"{steps.why_not_back(situation, node)}{hint}", safety=True)
-    elif trips and node.suspended:
+    elif situation.active_on(nodeid) and node.suspended:
         text = f"{name} is suspended, and its paused VMs cannot move: run coroctl resume {word_for(name)} first"
         yield Check("node", Verdict.FAIL, text, safety=True)
 
 
 def _room(trips: Sequence[Trip], *, has_targets: bool) -> Iterator[Check]:
-    names = _names(f"{one.vm.name} ({one.vm.memory})" for one in trips if one.target is None)
+    names = _names(f"{trip.vm.name} ({trip.vm.memory})" for trip in trips if _lacks_room(trip))
     wrong = f"no other node has enough free memory for {names}: shut down VMs to make room" if names else ""
     if not has_targets:
         wrong = "no other node accepts VMs now: each is offline, suspended, in maintenance or without a hypervisor"
-    if trips:
+    if trips and (wrong or all(trip.target is not None for trip in trips)):
         yield _verdict("memory", wrong, "the other nodes have room for all VMs", safety=True)
+
+
+def _lacks_room(trip: Trip) -> bool:
+    return trip.why is not None and trip.why.code == "vm-no-room"
+
+
+def movable(situation: Situation, trips: Sequence[Trip]) -> Iterator[Check]:
+    if why := steps.why_not_moved(situation, (trip for trip in trips if not _lacks_room(trip))):
+        advice = "repair that (see coroctl vms), or stop such a VM with coroctl vm stop"
+        yield Check(MOVABLE, Verdict.FAIL, f"{why}: {advice}", safety=True)
+
+
+def _one_way(situation: Situation, nodeid: NodeId, trips: Sequence[Trip]) -> Iterator[Check]:
+    if names := _names(trip.vm.name for trip in trips if trip.target is not None and nodeid in trip.vm.lacking):
+        text = f"{names} will return only if {situation.name(nodeid)} gets what it lacks; see coroctl vms"
+        yield Check(RETURN, Verdict.WARN, text)
+
+
+def _left_away(situation: Situation, trips: Sequence[Trip]) -> Iterator[Check]:
+    if why := steps.why_not_moved(situation, trips):
+        yield Check(RETURN, Verdict.WARN, f"{why}; unless that clears, the maintenance ends without that move")
 
 
 def _stopped(trips: Sequence[Trip]) -> Iterator[Check]:
@@ -145,7 +171,8 @@ def _stopped(trips: Sequence[Trip]) -> Iterator[Check]:
 
 
 def _room_at_home(situation: Situation, nodeid: NodeId, trips: Sequence[Trip]) -> Iterator[Check]:
-    needed, free = sum(one.vm.memory_mib for one in trips), situation.node(nodeid).free_mib
+    needed = sum(trip.vm.memory_mib for trip in trips if trip.target is not None)
+    free = situation.node(nodeid).free_mib
     if trips and free is not None and free < needed:
         text = f"its VMs need {needed} MiB, and {free} MiB are free: --leave-vms leaves them where they are"
         yield Check("memory", Verdict.FAIL, text)
@@ -154,7 +181,7 @@ def _room_at_home(situation: Situation, nodeid: NodeId, trips: Sequence[Trip]) -
 def _trips(situation: Situation, trips: Sequence[Trip]) -> Iterator[Effect]:
     groups: dict[tuple[NodeId, str], list[str]] = {}
     for one in trips:
-        how = "live" if one.is_live else "off" if one.vm.state == "off" else "with a restart"
+        how = "live" if one.is_live else "with a restart" if one.restarts else "off"
         if one.target is not None:
             groups.setdefault((one.target, how), []).append(one.vm.name)
     for (target, how), names in sorted(groups.items()):
@@ -163,7 +190,16 @@ def _trips(situation: Situation, trips: Sequence[Trip]) -> Iterator[Effect]:
 
 
 def _staying(situation: Situation, nodeid: NodeId) -> Iterator[Effect]:
-    if off := [vm.name for vm in situation.vms.vms if vm.node == nodeid and vm.state == "off"]:
-        yield Effect("machines", f"off, and not moved: {_names(off)}")
+    groups: dict[str, list[str]] = {}
+    for vm in situation.vms.vms:
+        if vm.node == nodeid and not vm_targets.must_leave(vm):
+            groups.setdefault(_why_staying(vm), []).append(vm.name)
+    yield from (Effect("machines", f"{why}, and not moved: {_names(names)}") for why, names in groups.items())
     if situation.node(nodeid).free_mib is not None:
         yield Effect("machines", f"unmanaged VMs are not moved: check virsh list on {situation.name(nodeid)}")
+
+
+def _why_staying(vm: VmView) -> str:
+    if vm.stopping:
+        return "awaited until off"
+    return "off" if vm.seen == "off" else "meant to be off, but in an unknown state"

@@ -112,9 +112,14 @@ class Procedure:
         """Return why ``ok-to-stop`` would not let the node stop together with the others in maintenance."""
         snapshot = situation.snapshot
         [forecast] = self.cluster.forecast(snapshot, [ok_to_stop.question({node, *situation.closed()})])
-        if any(map(situation.active_on, forecast.question.stopped)):  # they are moved first
+        if any(map(situation.active_on, forecast.question.stopped)):  # They leave or stop first, by other checks.
             outcome = Outcome.RECOVERS if forecast.outcome is Outcome.DEGRADED else forecast.outcome
-            forecast = forecast._replace(moves=(), outcome=outcome)
+            forecast = forecast._replace(
+                moves=(),
+                outcome=outcome,
+                effects=tuple(note for note in forecast.effects if note.code != "vms-cannot-move"),
+                assumptions=tuple(note for note in forecast.assumptions if note.code != "vms-stopping"),
+            )
         if snapshot.mastership is not None:  # A pause has a check of its own, which can be forced alone.
             snapshot = snapshot._replace(mastership=snapshot.mastership._replace(pause=None))
         found = ok_to_stop.answer(snapshot, forecast)
@@ -241,8 +246,11 @@ class Procedure:
         self.follow(partial(steps.begin_return, nodeid=node, despite_command=despite_command))
         comeback = comeback or readiness.Comeback(self.clock, is_forced=readiness.READY in self._force)
         come_back = partial(steps.come_back, may_restart=plan.RESTART in self._force, with_vms=self._with_vms)
-        done = self.follow(lambda situation: come_back(situation, node, comeback.why_wait))
+        left = readiness.LeftAway(self.clock, min(readiness.RETURN_S, self.timeout_s / 2))
+        done = self.follow(lambda situation: come_back(situation, node, comeback.why_wait, gives_up=left.gives_up))
         text = f"{done.name(node)} is in service"
+        if left.why:
+            return f"{text}, but not all VMs are back: {left.why}. After a repair, use coroctl vm move"
         if faults := readiness.faults(done.snapshot, done.node(node)):
             return f"{text}, but may not be able to take over: {faults[0].text}"
         if steps.awaits_failback(done, node):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.takeover import FAULTS, obstacles
+from coroctl.analysis.takeover import FAULTS, LACKS_FOR_VM, obstacles
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.row import word_for
 from coroctl.control.maintenance.steps import Stopped, Wait
@@ -23,6 +23,8 @@ GRACE_S: Final = 20.0
 """How long a fault may last after the resumption. The host may still be starting."""
 REPORT_S: Final = 5.0
 """How long a corolistener that does not report its self-check needs for one."""
+RETURN_S: Final = 60.0
+"""How long the last VMs may be unable to return. A host that has just booted may still be mounting their storage."""
 _CATCHING_UP: Final = frozenset({"lags", "lag-unknown", "stale-copy"})
 _SLOW: Final = (Takeover.BARRED, Takeover.BEHIND)
 """These may end by themselves after minutes, for example when a database has been copied."""
@@ -31,6 +33,12 @@ _SLOW: Final = (Takeover.BARRED, Takeover.BEHIND)
 def faults(snapshot: Snapshot, node: Node) -> list[Obstacle]:
     """Return what is wrong with a node, beyond what a healthy one goes through after a restart."""
     return [obstacle for obstacle in obstacles(snapshot, node, FAULTS) if not _passes(obstacle)]
+
+
+def faults_when_empty(situation: Situation, nodeid: NodeId) -> list[Obstacle]:
+    """Return the node's faults, and the one that shows once its VMs have left: a lack for one of them."""
+    lacks_for_own = any(nodeid in vm.lacking for vm in situation.active_on(nodeid))
+    return [*faults(situation.snapshot, situation.node(nodeid)), *([LACKS_FOR_VM] if lacks_for_own else [])]
 
 
 def described(node: Node, found: Sequence[Obstacle]) -> str:
@@ -76,6 +84,24 @@ class Comeback:
         if self._is_forced:
             return described(node, slow) if waited_s < GRACE_S else ""
         return f"{described(node, slow)} (--force {READY} goes on without it)" if slow else ""
+
+
+class LeftAway:
+    """Decides when the VMs that cannot return to their node stay where they are."""
+
+    def __init__(self, clock: Callable[[], float], patience_s: float) -> None:
+        self._clock = clock
+        self._patience_s = patience_s
+        self._since: float | None = None
+        self.why = ""
+        """Which VMs were left, and why; empty if none was."""
+
+    def gives_up(self, why: str) -> bool:
+        if self._since is None:
+            self._since = self._clock()
+        if self._clock() - self._since >= self._patience_s:
+            self.why = why
+        return bool(self.why)
 
 
 class AfterUpdate(Comeback):

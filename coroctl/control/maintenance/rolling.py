@@ -149,6 +149,8 @@ class Rolling(Procedure):
         trips = [trip for node in nodes for trip in steps.departures(situation, node.nodeid)]
         restart = plan.restart([*trips, *steps.returns(situation, nodes[0].nodeid)])
         more = [self._healthy(situation), _ready(situation), restart]
+        if not situation.closed():  # A node that is out now accepts VMs again before the others' turn.
+            more += plan.movable(situation, trips)
         more += self._stop_ahead(situation, nodes[1:], results[0].host)
         checks = tuple(
             one._replace(safety=True) if one.name == plan.OK_TO_STOP else one
@@ -233,7 +235,7 @@ class Rolling(Procedure):
         self._judge_updated_nodes()
         judged = self.follow(partial(self._may_stop, nodeid=nodeid), REFUSED_S)
         self.follow(partial(_begin, nodeid=nodeid, known=judged.closed()))
-        return readiness.faults(settled.snapshot, settled.node(nodeid))
+        return readiness.faults_when_empty(settled, nodeid)
 
     def _await_successor(self, situation: Situation) -> None:
         """The switchover is the first start of the new release. If it fails anywhere, the old master keeps its own."""
@@ -246,6 +248,8 @@ class Rolling(Procedure):
         self.follow(lambda situation: self._updated.step(situation, self.clock()))
 
     def _may_stop(self, situation: Situation, nodeid: NodeId) -> Next:
+        if why := steps.why_not_moved(situation, steps.departures(situation, nodeid)):
+            return Wait(why)
         why = self.objection(situation, nodeid)
         if why and self._failed_successor(situation, nodeid):  # That never ends by waiting.
             raise Stopped(why)

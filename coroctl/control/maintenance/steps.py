@@ -7,21 +7,23 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.analysis import vm_targets
+from coroctl.analysis.forecast.text import sentence
 from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.reasons import with_reason
 from coroctl.changes import ChangeKind
 from coroctl.conf.maintenance_record import value_of
 from coroctl.control.operations import OperationRequest
-from coroctl.decision.vms.hosts import Offer, best_host
 from coroctl.errors import CoroctlError
 from coroctl.model import Maintenance, NodeStatus, Role, Stage, label, named
 from coroctl.words import listed, plural
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Iterable
 
     from coroctl.analysis.vms import VmList, VmView
+    from coroctl.catalogue.forecast import Note
     from coroctl.model import Node, NodeId, Snapshot
 
 
@@ -45,8 +47,15 @@ Next = Do | Wait | None
 class Trip(NamedTuple):
     vm: VmView
     target: NodeId | None
-    """None if no node has room for the VM."""
     is_live: bool
+    why: Note | None = None
+    """Why there is no `target`."""
+
+    @property
+    def restarts(self) -> bool:
+        """Whether the move shuts a guest down, and starts it again."""
+        is_in_doubt = self.why is not None and self.why.code == "vm-state-unknown"
+        return not self.is_live and not is_in_doubt and vm_targets.must_leave(self.vm)
 
 
 class Situation(NamedTuple):
@@ -65,8 +74,8 @@ class Situation(NamedTuple):
         return named(self.snapshot, nodeid)
 
     def active_on(self, nodeid: NodeId) -> list[VmView]:
-        """Return the node's VMs that run, or should. Those that are off stay there, and need no fencing."""
-        return [vm for vm in self.vms.vms if vm.node == nodeid and vm.state != "off"]
+        """Return the node's VMs that run, should, or are still stopping. Those that are off need no fencing."""
+        return [vm for vm in self.vms.vms if vm.node == nodeid and (vm.stopping or vm_targets.must_leave(vm))]
 
     def away_from(self, nodeid: NodeId) -> list[VmView]:
         return [vm for vm in self.vms.vms if vm.returns_to == nodeid]
@@ -81,30 +90,29 @@ class Situation(NamedTuple):
 
     def is_live(self, vm: VmView) -> bool:
         runs = vm.state in ("running", "migrating", "starting")
-        return self.vms.migrates and runs and (self.retries or not vm.stayed)
-
-
-def room(situation: Situation, nodeid: NodeId) -> dict[NodeId, int]:
-    """Return the free memory of each other node that accepts VMs, in MiB."""
-    barred = {nodeid, *situation.closed()}
-    usable = (node for node in situation.snapshot.nodes if node.role in (Role.MASTER, Role.SLAVE))
-    return {node.nodeid: node.free_mib for node in usable if node.free_mib is not None and node.nodeid not in barred}
+        return self.vms.migrates and runs and not vm.stopping and (self.retries or not vm.stayed)
 
 
 def departures(situation: Situation, nodeid: NodeId) -> list[Trip]:
-    """Return a target for each VM of the node, as the master would choose it. The largest VMs go first."""
-    free, trips = room(situation, nodeid), []
-    for vm in sorted(situation.active_on(nodeid), key=lambda vm: (-vm.memory_mib, vm.name)):
-        offers = (Offer(node, free[node], node in vm.lacking) for node in free if node not in vm.failed_on)
-        target = best_host(offers, vm.memory_mib)
-        if target is not None:
-            free[target] -= vm.memory_mib
-        trips.append(Trip(vm, target, situation.is_live(vm)))
-    return trips
+    """Return a trip for each VM that must leave the node, in the order of the moves."""
+    return [_trip(situation, target) for target in vm_targets.departures(situation.snapshot, situation.vms, {nodeid})]
 
 
 def returns(situation: Situation, nodeid: NodeId) -> list[Trip]:
-    return [Trip(vm, nodeid, situation.is_live(vm)) for vm in situation.away_from(nodeid)]
+    return [_trip(situation, vm_targets.way_back(situation.vms, vm, nodeid)) for vm in situation.away_from(nodeid)]
+
+
+def _trip(situation: Situation, target: vm_targets.Target) -> Trip:
+    return Trip(target.vm, target.node, situation.is_live(target.vm), target.why)
+
+
+def why_not_moved(situation: Situation, trips: Iterable[Trip]) -> str:
+    """Name the VMs without a target, with the reasons; empty if there are none."""
+    groups: dict[str, list[str]] = {}
+    for trip in trips:
+        if trip.why is not None:
+            groups.setdefault(sentence(trip.why, situation.snapshot), []).append(trip.vm.name)
+    return "; ".join(f"{listed(names, 9)} cannot be moved: {why}" for why, names in groups.items())
 
 
 def mark(node: Node, record: Maintenance | None, text: str) -> Next:
@@ -137,7 +145,11 @@ def leave(situation: Situation, nodeid: NodeId, *, may_restart: bool, reason: st
     if moving := _under_way(situation, nodeid):
         return moving
     if trips := departures(situation, nodeid):
-        return _move(situation, trips[0], may_restart=may_restart)
+        # Emptying the node halfway would gain nothing, and may restart VMs.
+        why = why_not_moved(situation, trips)
+        return Wait(why) if why else _move(situation, trips[0], may_restart=may_restart)
+    if stopping := _stopping(situation.active_on(nodeid)):  # A suspension would pause the guest in its shutdown.
+        return stopping
     if not node.suspended:
         hands_over = ", which hands over the master role" if situation.snapshot.master == nodeid else ""
         return Do(OperationRequest(ChangeKind.SUSPEND, nodeid, reason=reason), f"suspending {name}{hands_over}")
@@ -181,8 +193,12 @@ def come_back(
     *,
     may_restart: bool,
     with_vms: bool,
+    gives_up: Callable[[str], bool],
 ) -> Next:
-    """Resume the node, wait until it is ready, move its VMs back, and then remove the record."""
+    """Resume the node, wait until it is ready, move its VMs back, and then remove the record.
+
+    `gives_up` is told why the last VMs cannot return, and says whether they are to stay where they are.
+    """
     node, name = situation.node(nodeid), situation.name(nodeid)
     if node.maintenance is None:
         return None
@@ -198,11 +214,26 @@ def come_back(
         raise Stopped(f"the storage port of {name} may be closed: open it and resume the node; see coroctl check")
     if why := why_wait(situation.snapshot, node):
         return Wait(why)
-    if with_vms and (moving := _under_way(situation, nodeid)):
-        return moving
-    if with_vms and (trips := returns(situation, nodeid)):
-        return _move(situation, trips[0], may_restart=may_restart)
+    if with_vms and (step := _bring_vms(situation, nodeid, gives_up, may_restart=may_restart)):
+        return step
     return mark(node, None, f"ending the maintenance of {name}")
+
+
+def _bring_vms(situation: Situation, nodeid: NodeId, gives_up: Callable[[str], bool], *, may_restart: bool) -> Next:
+    if moving := _under_way(situation, nodeid):
+        return moving
+    trips = returns(situation, nodeid)
+    for trip in trips:
+        if trip.target is not None and not trip.vm.stopping:
+            return _move(situation, trip, may_restart=may_restart)
+    if stopping := _stopping(trip.vm for trip in trips if trip.target is not None):
+        return stopping
+    why = why_not_moved(situation, trips)
+    return Wait(why) if why and not gives_up(why) else None
+
+
+def _stopping(vms: Iterable[VmView]) -> Wait | None:
+    return next((Wait(f"{vm.name} is shutting down") for vm in vms if vm.stopping), None)
 
 
 def leave_out(situation: Situation, nodeid: NodeId) -> Next:
@@ -237,13 +268,12 @@ def _under_way(situation: Situation, nodeid: NodeId) -> Wait | None:
 
 def _move(situation: Situation, trip: Trip, *, may_restart: bool) -> Next:
     vm, is_live = trip.vm, trip.is_live
-    if trip.target is None:
-        return Wait(f"no node has {vm.memory} free for {vm.name}")
-    if not is_live and not may_restart and vm.state != "off":
+    assert trip.target is not None
+    if trip.restarts and not may_restart:
         raise Stopped(f"{vm.name} cannot move live; --cold restarts it on another node")
     to = situation.name(trip.target)
     operation = OperationRequest(ChangeKind.VM_MOVE, trip.target, words=(vm.name, to), vm=vm.name, cold=not is_live)
-    how = ", live" if is_live else "" if vm.state == "off" else ", with a restart"
+    how = ", live" if is_live else ", with a restart" if trip.restarts else ""
     return Do(operation, f"moving {vm.name} to {to}{how}")
 
 

@@ -18,6 +18,7 @@ from coroctl.decision.vms.actions import Alarm, LogEvent, PullFrom, StoreOperati
 from coroctl.decision.vms.events import Batch
 from coroctl.decision.vms.inventory import apply, follows, next_position, opening, same_opening
 from coroctl.decision.vms.types import LOST, NOTHING, Operation, Position
+from coroctl.model.inventory_votes import votes_to_open
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.facts import NodeFact
@@ -284,9 +285,7 @@ def may_open(ctx: VmStepContext) -> bool:
 def why_not(ctx: VmStepContext) -> str:
     """Return why no epoch may be opened; empty if one may.
 
-    A majority had to acknowledge each change. So the replicas that are heard and not lost suffice if the remaining
-    votes are no majority. If all replicas together have too few votes for that, those that are heard must do. An
-    inventory is begun anew only if every replica is heard.
+    The replicas that are heard and not lost count. An inventory is begun anew only if every replica is heard.
     """
     facts = ctx.facts
     if not facts.replicas:
@@ -296,9 +295,8 @@ def why_not(ctx: VmStepContext) -> str:
         return ""
     lost = {node for node, fact in heard(ctx).items() if fact.vm_status.position in (LOST, NOTHING)}
     lost |= {ctx.instance.node} if ctx.replica.lost else set()
-    rest = sum(facts.weights.values()) - facts.majority
-    known_weight, all_weight = weight(ctx, facts.replicas - unheard - lost), weight(ctx, facts.replicas)
-    if ctx.inventory.position > NOTHING and (known_weight > rest or all_weight <= rest):
+    needed = votes_to_open(sum(facts.weights.values()), weight(ctx, facts.replicas))
+    if ctx.inventory.position > NOTHING and weight(ctx, facts.replicas - unheard - lost) >= needed:
         return ""
     return f"a node that may have a newer replica is unreachable: node {', '.join(map(str, sorted(unheard)))}"
 

@@ -99,6 +99,8 @@ def assumptions(world: World, found: Forecast, vms: VmList | None) -> Iterator[N
         yield Note("no-other-reason", {"node": successor.nodeid})
     if moving := [vm.name for vm in (vms.vms if vms else ()) if vm.state == "migrating" or vm.moving_to is not None]:
         yield Note("vms-moving", {"names": moving})
+    if stopping := [vm.name for vm in (vms.vms if vms else ()) if vm.stopping and vm.node in question.stopped]:
+        yield Note("vms-stopping", {"names": stopping})
     # A suspended node does not report a VM that virsh has migrated to it (M8).
     silent = [one.nodeid for one in snapshot.nodes if one.nodeid in question.gone and one.role is Role.SUSPENDED]
     stopped = [vm.name for vm in (vms.vms if vms else ()) if vm.state == "stopped" and vm.node not in silent]

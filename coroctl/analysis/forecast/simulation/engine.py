@@ -12,6 +12,8 @@ from coroctl.analysis.forecast.votes import count
 from coroctl.catalogue.forecast import Note
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from coroctl.analysis.forecast.values import Question, Votes
     from coroctl.analysis.vms import VmList, VmView
     from coroctl.model import Snapshot
@@ -32,8 +34,7 @@ def forecast(snapshot: Snapshot, vms: VmList | None, question: Question, times: 
         is_down = votes is not None and not votes.quorate and bool(snapshot.quorate) and not counted.unknowns
         outcome = Outcome.DOWN if is_down else Outcome.UNKNOWN
         return Forecast(question, outcome, votes, None, effects=counted.effects, unknowns=unknowns)
-    running = [vm for vm in vms.vms if vm.wanted == "running"] if vms is not None else []
-    stranded = _stranded(snapshot, question, votes, running)
+    stranded = _stranded(snapshot, question, votes, vms.vms if vms is not None else ())
     world = World(snapshot, votes, stranded, times)
     world.start()
     if not world.undergo(question):
@@ -41,7 +42,8 @@ def forecast(snapshot: Snapshot, vms: VmList | None, question: Question, times: 
     if why := world.refusal():
         return Forecast(question, Outcome.UNKNOWN, votes, unknowns=(Note("change-refused", {"why": why}),))
     service = results.service(world)
-    moves = results.moves(world, running, stranded)
+    moves = results.moves(world, vms, stranded) if vms is not None else ()
+    immovable = results.immovable(world, question, vms, moves) if vms is not None else ()
     found = Forecast(
         question,
         Outcome.UNKNOWN,
@@ -50,7 +52,7 @@ def forecast(snapshot: Snapshot, vms: VmList | None, question: Question, times: 
         moves,
         results.memory(world, moves),
         results.next_failure(world, question, service),
-        (*counted.effects, *results.effects(world, question, service)),
+        (*counted.effects, *results.effects(world, question, service), *immovable),
     )
     unknowns = (*counted.unknowns, *caveats.unknowns(world, found, vms))
     # Heartbeats show that two nodes have some link, but not which one.
@@ -62,10 +64,10 @@ def forecast(snapshot: Snapshot, vms: VmList | None, question: Question, times: 
     return found._replace(outcome=_outcome(found, unknowns), assumptions=assumptions, unknowns=unknowns)
 
 
-def _stranded(snapshot: Snapshot, question: Question, votes: Votes, running: list[VmView]) -> list[VmView]:
-    """Return the VMs whose node is online now, and drops out of the cluster."""
+def _stranded(snapshot: Snapshot, question: Question, votes: Votes, vms: Iterable[VmView]) -> list[VmView]:
+    """Return the VMs whose node is online now, and drops out. A node that is shut down keeps its stopped ones."""
     leaving = (reported.online(snapshot) - set(votes.members)) if question.change is None else frozenset()
-    return [vm for vm in running if vm.node in leaving]
+    return [vm for vm in vms if vm.node in leaving and (vm.wanted == "running" or vm.node not in question.stopped)]
 
 
 def _outcome(found: Forecast, unknowns: tuple[Note, ...]) -> Outcome:
@@ -74,7 +76,7 @@ def _outcome(found: Forecast, unknowns: tuple[Note, ...]) -> Outcome:
     if service.after is None:
         return Outcome.UNKNOWN if service.why == Note("selection-unknown") else Outcome.DOWN
     stays_down = any(move.target is None and move.why != Note("placement-unknown") for move in found.moves)
-    if stays_down or any(note.code == "commits-wait" for note in found.effects):
+    if stays_down or any(note.code in ("commits-wait", "inventory-closed") for note in found.effects):
         return Outcome.DEGRADED
     if unknowns:
         return Outcome.UNKNOWN

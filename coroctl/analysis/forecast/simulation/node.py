@@ -19,7 +19,7 @@ from coroctl.decision.lease_types import (
 )
 from coroctl.decision.state import LastResort
 from coroctl.decision.vms import events as vm_events
-from coroctl.decision.vms.actions import Fence, RememberedVms, VmCommand
+from coroctl.decision.vms.actions import Command, Fence, RememberedVms, VmCommand
 from coroctl.decision.vms.types import Domain, Seen
 from coroctl.sim.clock import MS, SECOND, Clock
 from coroctl.sim.world.hypervisor import LIVE, SimHypervisor, SimVm
@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from coroctl.model import Node
 
 _CLOCK = Clock(1000 * SECOND, 0)
+_SHUTDOWN_US = 60 * SECOND
+"""How long a guest that is shutting down now still takes."""
 _TIMES = {Step.START_SERVICE: "start", Step.CHECK_PORTS: "ports", Step.STOP_SERVICE: "stop"}
 _CAUSES: dict[Reason | None, events.Event] = {
     Reason.UPLINK: events.Uplink(carrier=False),
@@ -50,6 +52,7 @@ class ReportedNode(QuietNode):
     def __init__(self, world: World, told: Node) -> None:
         super().__init__(world, told.nodeid, _CLOCK, world.template.identity)
         self.world, self.told = world, told
+        self.lacking = frozenset(vm.name for vm in world.vms if told.nodeid in vm.lacking)
         self.services = _Services(self)
         self.vm_core = _VmCore(self)
         self.vm_core.hypervisor = _Hypervisor(self)
@@ -78,6 +81,10 @@ class ReportedNode(QuietNode):
         paused = frozenset(vm.name for vm in own if vm.seen is Seen.PAUSED)
         self.vm_core.kept = Kept(inventory, RememberedVms(frozenset(vm.name for vm in own), paused))
         self.vm_core.hypervisor.all = {vm.name: SimVm(Domain(vm.name, vm.uuid, vm.seen), vm.xml, 0) for vm in own}
+        for vm in self.world.vms:
+            if self.node in vm.renamed_on and self.node != vm.node:
+                alias = f"another name of {vm.name}"
+                self.vm_core.hypervisor.all[alias] = SimVm(Domain(alias, vm.name, Seen.OFF), vm.name, 0)
 
     def take_on_condition(self) -> None:
         """Give the daemon what a running one has learned, and take back the waits of one that has just started."""
@@ -98,6 +105,8 @@ class ReportedNode(QuietNode):
             self.deliver(events.CaughtUp(self.world.term))
         if told.watchdog_ms and self.world.needs_watchdogs:
             self.vm_core.deliver(vm_events.Watchdog(told.watchdog_ms * MS))
+        if self.lacking:
+            self.vm_core.deliver(vm_events.Inspected((), self.lacking))
         self.vm_core.show()
 
     def shut_down(self) -> None:
@@ -164,7 +173,16 @@ class _Hypervisor(SimHypervisor):
         used = sum(vm.memory_mib for vm in self.all.values() if vm.domain.seen in LIVE)
         return super().domain_list()._replace(free_mib=self.sim_node.world.free_mib[self.sim_node.node] - used)
 
+    def execute(self, action: Command) -> str:
+        if action.command is VmCommand.START and action.vm.name in self.sim_node.lacking:
+            return "the node lacks something"
+        return super().execute(action)
+
     def takes(self, command: VmCommand, name: str) -> int:
         world = self.sim_node.world
         starts = command is VmCommand.START
+        if starts and name in self.sim_node.lacking:
+            return super().takes(command, name)
+        if command is VmCommand.STOP and world.begun is None:
+            return _SHUTDOWN_US
         return world.active_until(world.times.us("vm_start") if starts else super().takes(command, name))

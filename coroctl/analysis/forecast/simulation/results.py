@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.analysis import margin
+from coroctl.analysis import margin, vm_targets
 from coroctl.analysis.forecast.values import Memory, Move, NextFailure, Service
 from coroctl.analysis.forecast.votes import no_quorum
 from coroctl.catalogue.forecast import Note
 from coroctl.decision.actions import LogEvent
 from coroctl.decision.lease import former_holders
-from coroctl.decision.lease_types import LAST_RESORTS, Eligibility, Reason, eligibility_of
+from coroctl.decision.lease_types import LAST_RESORTS, NOBODY, Eligibility, Reason, eligibility_of
 from coroctl.decision.replicas import in_force
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.actions import LogEvent as VmEvent
@@ -22,9 +22,11 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.forecast.simulation.world import World
     from coroctl.analysis.forecast.values import Question
-    from coroctl.analysis.vms import VmView
+    from coroctl.analysis.vms import VmList, VmView
     from coroctl.decision.state import State
     from coroctl.model import NodeId
+
+_SAVED_BY_A_MOVE = ("vm-kept", "vm-waits", "vm-paused")
 
 
 def _states(world: World) -> dict[NodeId, State]:
@@ -95,8 +97,8 @@ def _why_not_served(world: World) -> Note:
     return Note("none-eligible", {"barred": [[node, reason.value] for node, reason in reasons.items() if reason]})
 
 
-def moves(world: World, running: Sequence[VmView], stranded: Sequence[VmView]) -> tuple[Move, ...]:
-    """Return the VMs that lose their node, and those that their node pauses."""
+def moves(world: World, vms: VmList, stranded: Sequence[VmView]) -> tuple[Move, ...]:
+    """Return the VMs that should run, and lose their node or are paused by it."""
     started = {log.name: (at, node) for at, node, log in world.vm_logs(VmEvent.STARTED)}
     pausing = {
         node: Note("vm-paused" if state.environment.reason is Reason.SUSPENDED else "vm-paused-no-quorum")
@@ -105,7 +107,7 @@ def moves(world: World, running: Sequence[VmView], stranded: Sequence[VmView]) -
     }
     lost = {vm.name for vm in stranded}
     found = []
-    for vm in running:
+    for vm in (vm for vm in vms.vms if vm.wanted == "running"):
         move = Move(vm.name, vm.node, None, memory_mib=vm.memory_mib)
         if vm.name in started:
             at, node = started[vm.name]
@@ -113,11 +115,11 @@ def moves(world: World, running: Sequence[VmView], stranded: Sequence[VmView]) -
         elif vm.node in pausing and (vm.seen != "paused" or vm.name in lost):
             found.append(move._replace(why=pausing[vm.node]))
         elif vm.name in lost:
-            found.append(move._replace(why=_why_not_started(world, vm)))
+            found.append(move._replace(why=_why_not_started(world, vms, vm)))
     return tuple(found)
 
 
-def _why_not_started(world: World, vm: VmView) -> Note:
+def _why_not_started(world: World, vms: VmList, vm: VmView) -> Note:
     holder = world.holder()
     if holder is None or holder.state is None or not holder.state.role_change.has_resources:
         return Note("vm-no-master")
@@ -129,7 +131,32 @@ def _why_not_started(world: World, vm: VmView) -> Note:
         return Note("vm-kept") if wait.code == "stopped-cleanly" else Note("vm-waits", {"wait": wait.code})
     if not state.master.opened:
         return Note("vm-no-inventory")
-    return Note("vm-no-room")
+    return vm_targets.why_no_host(vms, vm, vm_targets.free_memory(world.snapshot, world.online - _voters(world)))
+
+
+def immovable(world: World, question: Question, vms: VmList, moved: Sequence[Move]) -> Iterator[Note]:
+    """Yield why a maintenance could not save VMs that would stay down with a node that is shut down."""
+    kept = {move.name for move in moved if move.why is not None and move.why.code in _SAVED_BY_A_MOVE}
+    groups: dict[str, tuple[Note, list[str]]] = {}
+    for vm, _, why in vm_targets.departures(world.snapshot, vms, question.stopped):
+        if why is not None and vm.name in kept:
+            groups.setdefault(repr(why), (why, []))[1].append(vm.name)
+    yield from (Note("vms-cannot-move", {"names": names, "why": why}) for why, names in groups.values())
+
+
+def _of_inventory(world: World, served: Service) -> Iterator[Note]:
+    """Yield whether the next master can open the inventory, and what becomes of the stopped VMs of lost nodes."""
+    state = world.nodes[served.after].vm_core.state if served.after is not None else None
+    if state is None or not world.has_inventory:
+        return
+    if not state.master.opened:
+        yield Note("inventory-closed")
+    off = [vm for vm in world.vms if vm.wanted == "off"]
+    reassigned = [vm.name for vm in off if state.replica.inventory.vms[vm.name].node not in (vm.node, NOBODY)]
+    if reassigned:
+        yield Note("vms-off-reassigned", {"names": reassigned})
+    if kept := [vm.name for vm in off if vm.name not in reassigned]:
+        yield Note("vms-off-kept", {"names": kept})
 
 
 def memory(world: World, moved: Sequence[Move]) -> tuple[Memory, ...]:
@@ -146,9 +173,10 @@ def effects(world: World, question: Question, served: Service) -> Iterator[Note]
     if fenced := [log.node for _, _, log in world.vm_logs(VmEvent.FENCED)]:
         yield Note("fences", {"nodes": sorted(fenced)})
     cut_off = world.online - question.gone - set(world.votes.members if world.votes.quorate else ())
-    holding = {world.snapshot.master, *(vm.node for vm in world.vms)}
+    holding = {world.snapshot.master, *(vm.node for vm in world.vms if vm.wanted == "running" or vm.stopping)}
     if world.template.fencing is Fencing.WATCHDOG and cut_off & holding:
         yield Note("watchdog-resets", {"nodes": sorted(cut_off & holding)})
+    yield from _of_inventory(world, served)
     sync = world.template.replica_sync
     if served.after is None or sync is None:
         return

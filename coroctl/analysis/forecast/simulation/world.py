@@ -11,13 +11,14 @@ from coroctl.analysis.forecast.simulation import reported, service_network
 from coroctl.analysis.forecast.simulation.heartbeats import ROUND_US
 from coroctl.analysis.forecast.simulation.node import ReportedNode
 from coroctl.analysis.forecast.votes import broken_pairs
+from coroctl.analysis.margin import inventory_survives
 from coroctl.changes import ChangeKind
-from coroctl.decision.actions import Log
+from coroctl.decision.actions import Log, Step
 from coroctl.decision.events import CaughtUp, Heard
 from coroctl.decision.lease_types import NOBODY, LeaseId, nonce_of
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.inventory import EMPTY, Inventory
-from coroctl.decision.vms.types import BY_ITSELF, ManagedVm, Position, Seen
+from coroctl.decision.vms.types import BY_ITSELF, ManagedVm, Position, Seen, Stop, Wanted
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import EDIT_US, Cluster
 from coroctl.sim.world.corosync import Corosync, View
@@ -61,10 +62,12 @@ class World(Cluster):
         self.needs_watchdogs = settings.fencing is Fencing.WATCHDOG and (bool(vms) or waits)
         self.skipped_us = max(settings.failback_delay_us - FAILBACK_US, 0)
         settings = settings._replace(failback_delay_us=settings.failback_delay_us - self.skipped_us)
-        if not vms and settings.replica_sync is None:  # Then the VM core has nothing to do, and need not run.
+        may_close = mastership.settings is not None and not inventory_survives(snapshot, _voters(snapshot, votes))
+        self.has_inventory = bool(vms) or may_close
+        if not self.has_inventory and settings.replica_sync is None:  # Then the VM core need not run.
             settings = settings._replace(members=tuple(one._replace(replica=False) for one in settings.members))
         self.nodes: dict[NodeId, ReportedNode] = {}
-        super().__init__(0, settings, hypervisors=bool(vms))
+        super().__init__(0, settings, hypervisors=self.has_inventory)
         self.corosync = _Corosync(self)
         self.begun: int | None = None
         self.change: Change | None = None
@@ -104,7 +107,9 @@ class World(Cluster):
                 vm.name,
                 vm.name,
                 vm.node or NOBODY,
-                seen=Seen.PAUSED if vm.seen == Seen.PAUSED.value else Seen.RUNNING,
+                wanted=Wanted(vm.wanted),
+                stop=Stop.REQUESTED if vm.wanted == "off" and _seen(vm) is not Seen.OFF else Stop.NONE,
+                seen=_seen(vm),
                 seen_on=vm.node or NOBODY,
                 memory_mib=vm.memory_mib,
                 grant=position,
@@ -112,7 +117,7 @@ class World(Cluster):
             )
             for vm in self.vms
         }
-        return Inventory(position, vms) if vms else EMPTY
+        return Inventory(position, vms) if self.has_inventory else EMPTY
 
     # The question
 
@@ -192,10 +197,12 @@ class World(Cluster):
         return delay_us
 
     def is_waiting(self) -> bool:
-        """Return whether the holder waits for a watchdog, or for the failback delay."""
+        """Return whether the holder waits for a watchdog, for the inventory's replicas, or for the failback delay."""
         holder = self.holder()
         if holder is None or holder.state is None or holder.vm_core.state is None:
             return False
+        if Step.BRING_INVENTORY in holder.state.role_change.steps[:1]:
+            return True
         claim, settings = holder.state.claim, holder.state.files.settings
         due = holder.clock.true(claim.better_since + settings.failback_delay_us)
         fails_back = settings.failback and claim.better not in (NOBODY, holder.node) and self.timeline.now <= due
@@ -229,6 +236,17 @@ class World(Cluster):
     def vm_logs(self, event: VmEvent) -> list[tuple[float, NodeId, VmLog]]:
         """Return the VM core's events of one kind: the seconds since the question's event, the node, and the line."""
         return [(at / SECOND, by, log) for at, by, log in self.logs if not isinstance(log, Log) and log.event is event]
+
+
+def _voters(snapshot: Snapshot, votes: Votes) -> set[NodeId]:
+    return {node.nodeid for node in snapshot.nodes if node.nodeid in votes.members and reported.takes_part(node)}
+
+
+def _seen(vm: VmView) -> Seen:
+    """Return the state in which a VM is simulated. One that may have a process gets one."""
+    if vm.wanted == "off" and vm.seen == "off" and not vm.stopping:
+        return Seen.OFF
+    return Seen.PAUSED if vm.seen == "paused" else Seen.RUNNING
 
 
 class _Corosync(Corosync):

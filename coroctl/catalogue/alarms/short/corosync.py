@@ -60,7 +60,7 @@ SHORT = {
         "set up fencing; see coroctl help fencing"),
     "margin.inventory": (
         "the VM inventory has too few replicas for a failover",
-        "bring the missing replicas back; see coroctl help vms"),
+        "keep a replica on every host; see coroctl help vms"),
     "margin.vms": ("", "check memory, libvirt and warnings on the other nodes"),
     "margin.copies": (
         "if one copy of the data fails, writes wait",
