@@ -13,7 +13,7 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any
 
-from coroctl.daemon import clock, lifecycle, master_resources
+from coroctl.daemon import clock, lifecycle, manager_conf_watch, master_resources
 from coroctl.daemon.comparison.ports import Ports, is_open
 from coroctl.daemon.comparison.watch import Comparison
 from coroctl.daemon.comparison.wiring import role_may_open_ports, situation, syn_for_peer
@@ -141,7 +141,7 @@ class Daemon:
         vm_core_loop = self.vm_service.core_loop
         self.work = PlannedWork(vm_core_loop.is_moving)
         self.guard = GuardLink(paths.guard)
-        config = master_config_in(ready.loaded.cluster, node)
+        config = manager_conf_watch.at_start(master_config_in(ready.loaded.cluster, node), paths.run_file)
         self.master = Master(config, post_event, paths.run_file, self.guard, note, vm_core_loop.carry_out, self._tasks)
         self.client_probe = ClientProbe(self._tasks, self._probed, post_event)
         self._client_watch = ClientWatch(self._tasks, post_event, self._node_addresses, self._is_service_restarting)
@@ -280,6 +280,7 @@ class Daemon:
         self.pause.observe()
         begin_checks(self, self._tasks)
         self._tasks.begin(self.files.watch_edits(self.reporter.note))
+        self._tasks.begin(manager_conf_watch.watch(self._manager_conf, self._reconfigure_master))
         self._tasks.begin(self.comparison.watch(lambda: situation(self)))
         self._tasks.begin(self.ports.watch(lambda: situation(self), self.comparison.wake.set))
         self.peer_network.serve(self._answer)
@@ -356,7 +357,13 @@ class Daemon:
         if self.file.adopt(settings.identity):
             self.peer_network.configure(self.file.now)
             self.node_check.configure(Wanted.of(self.file.now.cluster.listener_of(self.ready.node)))
-            self._configuring = self._tasks.begin(self._configure_master())
+            self._reconfigure_master()
+
+    def _manager_conf(self) -> str | None:
+        return self.file.now.cluster.listener_of(self.ready.node).manager_conf
+
+    def _reconfigure_master(self) -> None:
+        self._configuring = self._tasks.begin(self._configure_master())
 
     async def _configure_master(self) -> None:
         """Read this node's part on a thread, as it may include the service's own file."""

@@ -137,7 +137,7 @@ class Master:
         config, watch = self._wanted, self.resources.service_watch
         is_same = (config.service, config.addresses) == (present.service, present.addresses)
         held = {key: getattr(present.listener, key) for key in (*_HELD, *(() if is_same else _WITH_SERVICE))}
-        present = present._replace(listener=config.listener._replace(**held))
+        present = present._replace(listener=config.listener._replace(**held), problems=config.problems)
         present = present._replace(ports=config.ports) if is_same else present
         self.resources = self.resources._replace(config=present)
         if watch is not None:

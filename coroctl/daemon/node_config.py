@@ -7,7 +7,6 @@ which file corosync has loaded: callers pass that in.
 from __future__ import annotations
 
 import socket
-from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.conf.cluster import Cluster, ListenerConf, NodeConf, identity, read_cluster, unit_names
@@ -19,6 +18,7 @@ from coroctl.conf.maintenance_record import record_of
 from coroctl.conf.rules.corolistener import slack_ms
 from coroctl.conf.schema import SLACK_MS
 from coroctl.conf.virtual_ips import usable
+from coroctl.daemon import manager_conf
 from coroctl.daemon.peers.own_addresses import all_own, can_bind, is_own, with_zones
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import MS, SECOND, Fencing, Member, Settings
@@ -27,13 +27,13 @@ from coroctl.words import and_more
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from pathlib import Path
 
     from coroctl.model import NodeId, VirtualIp
 
 LIFETIME_SLACK_MS = 2200
 """Slack if only the address's own lifetime silences it. The kernel counts that in whole seconds (up to 1 s more) and
 removes the address up to 1 s late (docs/reference/numbers.md), and the ticket takes time, too."""
-SERVICE_CONF_MAX = 64 * 1024
 WAITING = b"# coroctl init holds the service's settings back"
 """This comment marks the file on which the daemons wait beside the former service."""
 
@@ -73,6 +73,8 @@ class MasterConfig(NamedTuple):
     service: str = ""
     standby_service: str = ""
     ports: tuple[int, ...] = ()
+    problems: tuple[str, ...] = ()
+    """What could not be read in `manager_conf`. The settings of corosync.conf apply in its place."""
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -144,34 +146,15 @@ def master_config_in(cluster: Cluster, node: NodeId) -> MasterConfig:
     """Return the master settings of `node`. Device and mask of the service's own file override those of the cluster."""
     listener = cluster.listener_of(node)
     own = next((one for one in cluster.nodes if one.nodeid == node), None)
-    device = (own.cloud_ip_dev if own else None) or listener.cloud_ip_dev
-    prefix = listener.cloud_mask
+    overrides = manager_conf.Overrides()
     if listener.manager_conf and own is not None:  # A witness calls this on the loop, and must read no file.
-        device, prefix = _from_service_conf(listener.manager_conf, device, prefix)
+        overrides = manager_conf.read(listener.manager_conf)
+    device = overrides.device or (own.cloud_ip_dev if own else None) or listener.cloud_ip_dev
+    prefix = overrides.prefix or listener.cloud_mask
     ips = tuple(one.completed(prefix, device) for one in usable(listener.cloud_ip))
     service, standby = (" ".join(unit_names(units or "")) for units in (listener.service, listener.standby_service))
-    return MasterConfig(listener, ips, service, service and standby, cluster.ihttpd_ports if service and ips else ())
-
-
-def _from_service_conf(path: str, device: str, prefix: int) -> tuple[str, int]:
-    """Return CloudIpDev and CloudMask of the service's file; `device` and `prefix` replace missing or bad values."""
-    for line in _lines(path):
-        name, _, value = line.strip().partition(" ")
-        value = value.strip()
-        if name == "CloudIpDev" and 0 < len(value) <= 15 and "/" not in value:
-            device = value
-        elif name == "CloudMask" and value.isdecimal() and 1 <= int(value) <= 32:
-            prefix = int(value)
-    return device, prefix
-
-
-def _lines(path: str) -> list[str]:
-    """Return the file's lines; none if it cannot be read, as the service may have no file of its own on this node."""
-    try:
-        with Path(path).open("rb") as stream:
-            return stream.read(SERVICE_CONF_MAX).decode("utf-8", "replace").splitlines()
-    except OSError:
-        return []
+    ports = cluster.ihttpd_ports if service and ips else ()
+    return MasterConfig(listener, ips, service, service and standby, ports, overrides.problems)
 
 
 def own_node(loaded: Loaded, path: Path) -> NodeId:

@@ -101,6 +101,7 @@ def test_nonsense_in_the_managers_file_leaves_what_the_cluster_says(tmp_path: Pa
     manager.write_text(f"{line}\n")
     config = master_config_in(parsed(text(f"  manager_conf: {manager}\n")).cluster, HERE)
     assert config.virtual_ips[0][1:] == (24, "br0")
+    assert [problem.partition(" is ignored")[0] for problem in config.problems] == [f"{manager}:1: {line!r}"]
 
 
 def test_mask_and_device_apply_only_where_an_address_gives_none_and_the_mask_only_to_ipv4() -> None:

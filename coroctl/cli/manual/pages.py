@@ -20,7 +20,6 @@ FORMER_TOPICS = {
     "drill": "readiness",
     "hardening": "checklist",
     "model": "simulator",
-    "vmmanager": "configuration",
 }
 """The topic that now covers each page that was merged or renamed. Messages of earlier releases name the former ones."""
 

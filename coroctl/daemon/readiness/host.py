@@ -77,6 +77,10 @@ def _of_lock_dir(needs: Needs) -> Iterator[Lack]:
         yield Lack(f"lock_dir {folder} {why}")
 
 
+def _of_manager_conf(needs: Needs) -> Iterator[Lack]:
+    return (Lack(problem, Weight.WARNING, has_alarm=True) for problem in needs.config.problems)
+
+
 def _of_ping(needs: Needs) -> Iterator[Lack]:
     if needs.config.listener.ping_target and shutil.which("ping") is None:
         yield Lack("ping_target needs ping: install the Debian package iputils-ping", Weight.CERTAIN)
@@ -116,7 +120,8 @@ RULES: dict[str, Callable[[Needs], Iterable[Lack]]] = {
     "cloud_ip": _of_devices,
     "lock_dir": _of_lock_dir,
     **{key: partial(_of_program, key) for key in PROGRAMS},
-    **dict.fromkeys(_OTHER_FILES, lambda _needs: ()),
+    "watchdog_device": lambda _needs: (),
+    "manager_conf": _of_manager_conf,
     "ping_target": _of_ping,
     "fence_conf": _of_fence_conf,
     "fencing": _of_fence_agents,

@@ -12,7 +12,7 @@ from coroctl.daemon.service.client_probe import Probed
 from coroctl.daemon.service.unit_checks import Fault, Problem
 from coroctl.daemon.status.facts import NO_SYSTEMD
 from coroctl.decision.lease_types import Reason
-from coroctl.words import listed
+from coroctl.words import and_more, listed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -77,6 +77,8 @@ def raised(findings: Findings, config: MasterConfig, state: State | None) -> Ite
         yield "OLD_RELEASE", " ".join(map(str, sorted(findings.too_old)))
     yield from _about_service(findings, state)
     yield from _about_former_settings(findings, config, state)
+    if config.problems:
+        yield "MANAGER_CONF", config.problems[0] + and_more(len(config.problems) - 1)
     yield from _with_detail(
         ("UNSERVED_ADDRESS" if findings.probed.partly else "UNREACHABLE", findings.probed.why),
         ("LEFT_BEHIND", "; ".join(findings.left_behind)),

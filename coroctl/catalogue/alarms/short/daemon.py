@@ -109,6 +109,7 @@ SHORT = {
     "corolistener.network": ("corolistener has a network problem", "check the link's address, and who has the port"),
     "corolistener.unknown-node": ("an unknown host sends heartbeats", "coroctl events has its address"),
     "configuration.former-service": ("the new service is not in use yet", "switch over to put it into use"),
+    "configuration.manager-conf": ("CloudMask or CloudIpDev cannot be read", "correct the file in manager_conf"),
     "configuration.former-addresses": ("the new virtual IPs are not in use yet", "switch over to put them into use"),
 }
 # fmt: on
