@@ -124,6 +124,10 @@ class Libvirt:
     def is_connected(self) -> bool:
         return self._session is not None
 
+    def domains(self) -> tuple[Domain, ...]:
+        """Return the VMs here, as they were read last."""
+        return tuple(self._domains.values())
+
     @property
     def free_mib(self) -> int:
         """The memory for more VMs, as it was reported last."""

@@ -5,20 +5,15 @@ Like the methods of `Session`, these functions block, and raise libvirt's own er
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.daemon.hypervisor.definition import CHECKPOINT, SNAPSHOT, Record, parsed
 from coroctl.daemon.hypervisor.libvirt_session import library
-from coroctl.daemon.hypervisor.requirements import Lookup
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from coroctl.daemon.hypervisor.libvirt_session import Session
-    from coroctl.daemon.hypervisor.requirements import Requirement
-
-_NO_DAEMON = re.compile(r"virt(network|storage|secret)d-sock")
 
 
 class Metadata(NamedTuple):
@@ -90,44 +85,3 @@ def remove_snapshot_records(session: Session, uuid: str) -> None:
     for record in reversed(_records(domain)):
         if record.kind == SNAPSHOT:
             domain.snapshotLookupByName(record.name).delete(library().VIR_DOMAIN_SNAPSHOT_DELETE_METADATA_ONLY)
-
-
-def missing(wanted: set[Requirement], session: Session) -> set[Requirement]:
-    """Return the firmware, networks, storage pools and secrets that this libvirt does not have, or has not started."""
-    return {one for one in wanted if not _exists(session, one)}
-
-
-def _exists(session: Session, one: Requirement) -> bool:
-    virt = library()
-    try:
-        with session.kept_open() as connection:
-            if one.lookup is Lookup.UEFI:
-                return _has_uefi(connection, one.key)
-            if one.lookup is Lookup.SECRET:
-                return connection.secretLookupByUUIDString(one.key) is not None
-            find = (
-                connection.networkLookupByName if one.lookup is Lookup.NETWORK else connection.storagePoolLookupByName
-            )
-            return bool(find(one.key).isActive())
-    except virt.libvirtError as error:
-        absent = (
-            virt.VIR_ERR_NO_NETWORK,
-            virt.VIR_ERR_NO_STORAGE_POOL,
-            virt.VIR_ERR_NO_SECRET,
-            virt.VIR_ERR_NO_SUPPORT,
-        )
-        # With modular daemons each kind has a socket of its own, which may not be enabled.
-        if error.get_error_code() in absent or _NO_DAEMON.search(error.get_error_message() or ""):
-            return False
-        raise
-
-
-def _has_uefi(connection: Any, key: str) -> bool:
-    virt, (architecture, _, machine) = library(), key.partition(" ")
-    try:
-        offered = parsed(connection.getDomainCapabilities(None, architecture or None, machine or None, None))
-    except virt.libvirtError as error:
-        if error.get_error_code() == virt.VIR_ERR_INVALID_ARG:  # no qemu here has that architecture or machine
-            return False
-        raise
-    return offered.find("os/enum[@name='firmware'][value='efi']") is not None

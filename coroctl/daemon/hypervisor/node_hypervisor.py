@@ -158,7 +158,7 @@ class NodeHypervisor:
         return await self._store.warnings(name)
 
     async def lacks(self, name: str, text: str) -> tuple[str, ...]:
-        """Return why this node could not start a VM; nothing if it has no hypervisor. Raises as `read` does."""
+        """Return why this node could not start a VM; nothing if it has no hypervisor."""
         return (await self._watch.lacks({name: text})).get(name, ()) if self._driver.is_connected() else ()
 
     def manages(self, names: frozenset[str]) -> None:

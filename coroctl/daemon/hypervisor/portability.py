@@ -1,6 +1,6 @@
 """Warnings about what of a VM its own node cannot hand over in a move or a recovery. Pure.
 
-What another node lacks is the subject of `requirements`.
+What another node lacks is the subject of `start_check`.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.hypervisor import state_files
 from coroctl.daemon.hypervisor.definition import parsed
-from coroctl.daemon.hypervisor.requirements import hot_plugged_disks
+from coroctl.daemon.hypervisor.disks import hot_plugged_disks
 
 if TYPE_CHECKING:
     from coroctl.daemon.hypervisor.libvirt_metadata import Metadata

@@ -1,56 +1,50 @@
-"""What a VM's XML requires of the node that starts it, and which of the files and devices this node lacks.
+"""What a VM's XML requires of the node that starts it, besides its disks, and which of the devices this node lacks.
 
-No content is compared. A file of the same name with other content on each node is not noticed.
+These are the things that libvirt looks for only in a real start, so that its check of a definition misses them.
 """
 
 from __future__ import annotations
 
-import re
+import errno
+import ipaddress
 import shutil
+import socket
 from enum import Enum
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.daemon.hypervisor.definition import parsed
-from coroctl.daemon.programs.child import Program, run_blocking
-from coroctl.daemon.service import mounts
+from coroctl.daemon.hypervisor.lane import Fault
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from xml.etree.ElementTree import Element
 
 SYS = Path("/sys")
-"""How the warning begins. Heartbeats carry only its text, by which other nodes recognise it."""
-
-_LDD_ENVIRONMENT = {"PATH": "/usr/bin:/bin"}
-_libraries: dict[tuple[str, int], list[str]] = {}
 
 
 class Lookup(Enum):
     """Where to look for a requirement."""
 
     PATH = "path"
-    WRITABLE = "writable"
-    LIBRARIES = "libraries"
     USB = "usb"
     PROGRAM = "program"
+    PORT = "port"
     MEMORY = "memory"
     HUGE_PAGES = "huge pages"
-    UEFI = "uefi"
     NETWORK = "network"
     POOL = "pool"
     SECRET = "secret"  # noqa: S105 - the kind of a libvirt object
 
 
-IN_LIBVIRT = frozenset({Lookup.UEFI, Lookup.NETWORK, Lookup.POOL, Lookup.SECRET})
+HELD_BY_GUEST = frozenset({Lookup.PORT, Lookup.MEMORY})
 
 
 class Requirement(NamedTuple):
     what: str
-    """For people, such as ``disk /srv/vms/web.qcow2``."""
+    """For people, such as ``bridge br0``."""
     lookup: Lookup
     key: str
-    """A path, ``vendor:product``, a name, a UUID, a number of MiB, or for UEFI ``architecture machine``."""
+    """A path, ``vendor:product``, a name, a UUID, a number of MiB, or ``address port``."""
 
 
 _BY_ATTRIBUTE = (
@@ -58,24 +52,22 @@ _BY_ATTRIBUTE = (
     ("devices/filesystem/source", "dir", "directory", Lookup.PATH),
     ("devices/tpm/backend/device", "path", "TPM device", Lookup.PATH),
     ("devices/interface[@type='network']/source", "network", "network", Lookup.NETWORK),
-    ("devices/disk//source", "pool", "storage pool", Lookup.POOL),
     ("devices/disk//secret", "uuid", "secret", Lookup.SECRET),
     ("devices/tpm/backend/encryption", "secret", "secret", Lookup.SECRET),
 )
 _INTERFACES = (("bridge", "bridge", "bridge"), ("direct", "dev", "interface"))
 """The type of an interface, the attribute of its source that names a device of the node, and the word for that."""
-_BY_TEXT = ("os/loader", "os/kernel", "os/initrd", "devices/emulator")
+_BY_TEXT = ("os/loader", "os/kernel", "os/initrd")
 
 
-def requirements_of(xml: str) -> tuple[Requirement, ...]:
-    """Return each requirement once, disks first. Raises HypervisorError if the XML is not well-formed."""
-    domain = parsed(xml)
-    found = [*_disks(domain), *_host_devices(domain), *_implied(domain)]
+def requirements_of(domain: Element) -> tuple[Requirement, ...]:
+    """Return each requirement once. Raises ValueError if a number in the XML is none."""
+    found = [*_host_devices(domain), *_implied(domain), *_ports(domain)]
     for path, attribute, word, lookup in _BY_ATTRIBUTE:
-        keys = (one.get(attribute) for one in domain.iterfind(path))
+        keys = (element.get(attribute) for element in domain.iterfind(path))
         found += [Requirement(f"{word} {key}", lookup, key) for key in keys if key]
     for kind, attribute, word in _INTERFACES:
-        names = (one.get(attribute) for one in domain.iterfind(f"devices/interface[@type='{kind}']/source"))
+        names = (source.get(attribute) for source in domain.iterfind(f"devices/interface[@type='{kind}']/source"))
         found += [Requirement(f"{word} {name}", Lookup.PATH, f"{SYS}/class/net/{name}") for name in names if name]
     for path in _BY_TEXT:
         if file := domain.findtext(path, "").strip():
@@ -83,25 +75,22 @@ def requirements_of(xml: str) -> tuple[Requirement, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def _disks(domain: Element) -> Iterator[Requirement]:
-    """Yield the images of all disks, with their backing chains as far as the XML names them."""
-    for source in domain.iterfind("devices/disk//source"):
-        path = source.get("file") or source.get("dev") or source.get("dir")
-        if path and source.get("startupPolicy") != "optional":
-            yield Requirement(f"disk {path}", Lookup.PATH, path)
-    for file, *_ in _writable(domain).values():
-        if file:
-            yield Requirement(f"a writable mount for {file}", Lookup.WRITABLE, file)
+def _ports(domain: Element) -> Iterator[Requirement]:
+    """Yield the fixed ports of VNC and SPICE."""
+    for graphics in domain.iterfind("devices/graphics"):
+        listen = graphics.find("listen")
+        kind = "address" if listen is None else listen.get("type")
+        if kind not in ("address", "network"):
+            continue
+        address = graphics.get("listen", "127.0.0.1" if kind == "address" else "")
+        for attribute in ("websocket",) if graphics.get("autoport") == "yes" else ("port", "tlsPort", "websocket"):
+            if (port := int(graphics.get(attribute, "0"))) > 0:
+                what = f"free port {port} for {graphics.get('type', '').upper()}"
+                yield Requirement(what, Lookup.PORT, f"{address} {port}")
 
 
 def _implied(domain: Element) -> Iterator[Requirement]:
     """Yield what the XML does not name, and libvirt looks for when it starts the VM."""
-    if (emulator := domain.findtext("devices/emulator", "").strip()).startswith("/usr/"):
-        yield Requirement(f"a library of {emulator} (see ldd)", Lookup.LIBRARIES, emulator)
-    kind = domain.find("os[@firmware='efi']/type")
-    if kind is not None and not domain.findtext("os/loader", "").strip():
-        machine = f"{kind.get('arch', '')} {kind.get('machine', '')}"
-        yield Requirement(f"UEFI firmware for {machine}", Lookup.UEFI, machine)
     if domain.find("devices/tpm/backend[@type='emulator']") is not None:
         for name in ("swtpm", "swtpm_setup", "swtpm_ioctl"):  # Debian has the last two in swtpm-tools.
             yield Requirement(f"program {name}", Lookup.PROGRAM, name)
@@ -137,69 +126,45 @@ def _number(element: Element, attribute: str) -> int:
     return int(element.get(attribute, "0"), 16)
 
 
-def missing_on_host(wanted: set[Requirement], free_mib: int) -> set[Requirement]:
-    """Return what this node is known to lack, except in libvirt. Blocks, on a hung NFS mount for ever."""
-    usb = _usb_devices() if any(one.lookup is Lookup.USB for one in wanted) else set()
-    folders = {Path(one.key).parent for one in wanted if one.lookup is Lookup.WRITABLE}
-    read_only = {folder for folder in folders if "ro" in mounts.options_at(folder)}
-    return {
-        one
-        for one in wanted
-        if (one.lookup is Lookup.PATH and _is_missing(Path(one.key)))
-        or (one.lookup is Lookup.WRITABLE and Path(one.key).parent in read_only)
-        or (one.lookup is Lookup.LIBRARIES and _lacks_library(one.key))
-        or (one.lookup is Lookup.USB and one.key not in usb)
-        or (one.lookup is Lookup.PROGRAM and shutil.which(one.key) is None)
-        or (one.lookup is Lookup.MEMORY and int(one.key) > free_mib)
-        or (one.lookup is Lookup.HUGE_PAGES and not _has_huge_pages())
-    }
+def look_on_host(wanted: Iterable[Requirement]) -> dict[Requirement, bool | Fault]:
+    """Look for USB devices, programs, ports and huge pages. Blocks, and raises OSError."""
+    return {requirement: _look(requirement) or Fault() for requirement in wanted}
 
 
-def _lacks_library(program: str) -> bool:
-    """Ask ldd, unless it has found all libraries of this very file before, and they are still there."""
+def _look(requirement: Requirement) -> bool | Fault:
+    if requirement.lookup is Lookup.USB:
+        return requirement.key in _usb_devices()
+    if requirement.lookup is Lookup.PROGRAM:
+        return shutil.which(requirement.key) is not None
+    if requirement.lookup is Lookup.PORT:
+        address, _, port = requirement.key.rpartition(" ")
+        return _try_port(address, int(port))
+    return _has_huge_pages()
+
+
+def _try_port(address: str, port: int) -> bool | Fault:
+    """Bind the port without listening. With SO_REUSEADDR, that cannot keep a guest from taking it meanwhile."""
     try:
-        key = program, Path(program).stat().st_ctime_ns
-        if key not in _libraries or any(_is_missing(Path(one)) for one in _libraries[key]):
-            listed = run_blocking(Program(("ldd", program), _LDD_ENVIRONMENT), None).output
-            if b"not found" in listed:
-                return True
-            _libraries[key] = re.findall(r"=> (/\S+)", listed.decode(errors="replace"))
-    except OSError:  # A missing program is a requirement of its own.
+        family = socket.AF_INET6 if ipaddress.ip_address(address).version == 6 else socket.AF_INET
+    except ValueError:  # A name is not resolved, since that may hang. Every address is tried instead.
+        family = socket.AF_INET
+        address = ""
+    try:
+        with socket.socket(family) as trial:
+            trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            trial.bind((address, port))
+    except OverflowError:
         return False
-    return False
+    except OSError as error:
+        return Fault("" if error.errno == errno.EADDRINUSE else f"{address}: {error.strerror}")
+    return True
 
 
 def _has_huge_pages() -> bool:
     pools = SYS.glob("kernel/mm/hugepages/*/nr_*hugepages")
-    return any(int(one.read_text()) for one in pools)
-
-
-def _is_missing(path: Path) -> bool:
-    try:
-        path.stat()
-    except (FileNotFoundError, NotADirectoryError):
-        return True
-    except OSError:  # qemu may be allowed to open what root is not, as with NFS's root_squash
-        return False
-    return False
+    return any(int(pool.read_text()) for pool in pools)
 
 
 def _usb_devices() -> set[str]:
     vendors = SYS.glob("bus/usb/devices/*/idVendor")
-    return {f"{one.read_text().strip()}:{one.with_name('idProduct').read_text().strip()}" for one in vendors}
-
-
-def hot_plugged_disks(live_xml: str, xml: str) -> list[str]:
-    """Return the targets, such as ``vdb``, of writable disks that the VM uses now and would not after a restart."""
-    kept = _writable(parsed(xml))
-    return [target for target, image in _writable(parsed(live_xml)).items() if kept.get(target) != image]
-
-
-def _writable(domain: Element) -> dict[str, tuple[str | None, ...]]:
-    found = {}
-    for disk in domain.iterfind("devices/disk"):
-        source, target = disk.find("source"), disk.find("target")
-        lasting = disk.find("readonly") is None and disk.find("transient") is None
-        if source is not None and target is not None and lasting:
-            found[target.get("dev", "")] = tuple(map(source.get, ("file", "dev", "name", "volume")))
-    return found
+    return {f"{file.read_text().strip()}:{file.with_name('idProduct').read_text().strip()}" for file in vendors}

@@ -1,4 +1,4 @@
-"""Watches managed VMs from this node: the definitions of its own ones, and whether it could start the others.
+"""Watches managed VMs from this node: the definitions of its own ones, and whether it could start each.
 
 libvirt sends no event for a new snapshot, and none is sent when a guest writes to its NVRAM or TPM. So the files in
 which libvirt keeps a VM's configuration are looked at twice a second, and everything is read again every ten seconds.
@@ -7,16 +7,12 @@ which libvirt keeps a VM's configuration are looked at twice a second, and every
 from __future__ import annotations
 
 import asyncio
-import contextlib
-from functools import lru_cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.hypervisor import libvirt_metadata, state_files
-from coroctl.daemon.hypervisor.definition import xml_of
-from coroctl.daemon.hypervisor.definition_store import FileCalls
+from coroctl.daemon.hypervisor import state_files
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
-from coroctl.daemon.hypervisor.requirements import IN_LIBVIRT, missing_on_host, requirements_of
+from coroctl.daemon.hypervisor.start_watch import StartWatch
 from coroctl.daemon.worker_thread import Tasks, WorkerThread
 from coroctl.decision.vms.types import LACKS, Notice
 
@@ -25,7 +21,6 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.hypervisor.definition_store import DefinitionStore
     from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
-    from coroctl.daemon.hypervisor.requirements import Requirement
     from coroctl.decision.vms.types import ManagedVm
 
 LOOK_S = 0.5
@@ -38,10 +33,12 @@ CONFIGURATION = (
     "/var/lib/libvirt/qemu/snapshot/{}",
     "/var/lib/libvirt/qemu/checkpoint/{}",
 )
+OWNER_LACKS = "it could not be restarted on its own node, because these are missing: "
+"""How the owner's warning begins. Its guest may well be running, with files that are open but deleted."""
 
 
 class VmWatch:
-    """`changed` is called whenever `definitions` or `warnings` may have changed."""
+    """`changed` is called whenever `definitions`, `warnings` or `lacking` may have changed."""
 
     def __init__(self, driver: Libvirt, store: DefinitionStore, changed: Callable[[], None]) -> None:
         self.definitions: dict[str, str] = {}
@@ -52,7 +49,6 @@ class VmWatch:
         self._own: frozenset[str] = frozenset()
         self._vms: Mapping[str, ManagedVm] = {}
         self._of_own: dict[str, tuple[str, ...]] = {}
-        self._of_others: dict[str, tuple[str, ...]] = {}
         self._read: dict[str, tuple[state_files.Stamp, float]] = {}
         """The stamp of each own VM's configuration before it was read last, and when that was."""
         self._reading: set[str] = set()
@@ -60,36 +56,39 @@ class VmWatch:
         self._tasks = Tasks()
         self._begun = False
         self._thread = WorkerThread("libvirt's files")
-        self._on_disk = FileCalls()
-        self._inventory_changed = asyncio.Event()
+        self._starts = StartWatch(driver, self._tasks, self._texts, changed)
 
     def set_own(self, names: frozenset[str]) -> None:
         for name in self._own - names:
             self.forget(name)
         self._own = names
-        self._inventory_changed.set()
+        self._starts.wake()
 
     def set_inventory(self, vms: Mapping[str, ManagedVm]) -> None:
         """Set the managed VMs. A cluster without any is not watched."""
         self._vms = vms
-        self._inventory_changed.set()
+        self._starts.wake()
         if vms and not self._begun:
             self._begun = True
             self._tasks.begin(self._follow_own())
-            self._tasks.begin(self._follow_others())
+            self._tasks.begin(self._starts.follow())
 
     async def close(self) -> None:
         await self._tasks.close()
         self._thread.end()
 
     def warnings(self) -> list[Notice]:
-        found = {**self._of_others, **self._of_own}
-        return [Notice(name, text) for name in sorted(found.keys() & self._vms.keys()) for text in found[name]]
+        names = sorted((self._of_own.keys() | self._starts.reasons.keys()) & self._vms.keys())
+        return [Notice(name, text) for name in names for text in (*self._lack(name), *self._of_own.get(name, ()))]
+
+    def _lack(self, name: str) -> tuple[str, ...]:
+        reasons = self._starts.reasons.get(name)
+        return ((OWNER_LACKS if name in self._own else LACKS) + ", ".join(reasons),) if reasons else ()
 
     @property
     def lacking(self) -> frozenset[str]:
         """The managed VMs that this node could not start, or for which its check gave no answer."""
-        return frozenset(self._of_others.keys() & self._vms.keys())
+        return frozenset(self._starts.reasons.keys() & self._vms.keys())
 
     def forget(self, name: str) -> None:
         for known in (self.definitions, self._of_own, self._read):
@@ -106,14 +105,13 @@ class VmWatch:
         return self.definitions.get(name)
 
     async def lacks(self, texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
-        """Return a warning for each of these definitions that this node could not start. Raises as the store does."""
-        required = {name: _requirements(xml_of(text)) for name, text in texts.items()}
-        wanted = {one for found in required.values() for one in found}
-        missing = await self._on_disk("requirements", partial(missing_on_host, wanted, self._driver.free_mib))
-        if objects := {one for one in wanted if one.lookup in IN_LIBVIRT}:
-            missing |= await self._driver.look("look up networks and pools", partial(libvirt_metadata.missing, objects))
-        lacking = {name: [one.what for one in found if one in missing] for name, found in required.items()}
-        return {name: (LACKS + ", ".join(what),) for name, what in lacking.items() if what}
+        """Return a warning for each of these definitions that this node could not start, or not check in time."""
+        found = await self._starts.at_once(texts)
+        return {name: (LACKS + ", ".join(reasons),) for name, reasons in found.items() if reasons}
+
+    def _texts(self) -> dict[str, str]:
+        """Return the definition with which each managed VM would be started here."""
+        return {name: self.definitions.get(name, vm.xml) for name, vm in self._vms.items()}
 
     async def _follow_own(self) -> None:
         loop = asyncio.get_running_loop()
@@ -141,27 +139,6 @@ class VmWatch:
             self.forget(name)
         self._changed()
 
-    async def _follow_others(self) -> None:
-        while True:
-            self._inventory_changed.clear()
-            others = {name: vm.xml for name, vm in self._vms.items() if name not in self._own}
-            with contextlib.suppress(HypervisorError, HypervisorUnknown):  # the former result stands
-                self._of_others = await self.lacks(others) if self._driver.is_connected() else {}
-            self._driver.measure_memory()
-            self._changed()
-            await asyncio.sleep(LOOK_S)
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._inventory_changed.wait(), READ_S)
-
 
 def _stamps(names: frozenset[str]) -> dict[str, state_files.Stamp]:
     return {name: state_files.stamp([Path(path.format(name)) for path in CONFIGURATION]) for name in names}
-
-
-@lru_cache(maxsize=4096)
-def _requirements(xml: str) -> tuple[Requirement, ...]:
-    """Return what the XML requires; nothing if it is invalid, which a start will report."""
-    try:
-        return requirements_of(xml)
-    except (HypervisorError, ValueError):
-        return ()

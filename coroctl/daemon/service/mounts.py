@@ -66,6 +66,11 @@ def options_at(path: Path) -> tuple[str, ...]:
     return max(reversed(above), key=lambda mount: len(mount.where)).options if above else ()
 
 
+def by_mount_point() -> dict[str, Mount]:
+    """Return the topmost mount at each mount point, as it is outside the daemon's sandbox."""
+    return {mount.where: mount for mount in _mounts("1")}
+
+
 def is_mount_point(path: Path) -> bool:
     return os.path.realpath(path) in {mount.where for mount in _mounts("1")}
 

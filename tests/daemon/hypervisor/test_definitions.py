@@ -1,4 +1,4 @@
-"""A definition with its local parts: as text, as files on a node, and as what it requires of a node."""
+"""A definition with its local parts: as text, and as files on a node."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.daemon.hypervisor import portability, requirements, state_files
+from coroctl.daemon.hypervisor import portability, state_files
 from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text, packed, parsed
 from coroctl.daemon.hypervisor.definition_store import VmFiles
+from coroctl.daemon.hypervisor.disks import hot_plugged_disks
 from coroctl.daemon.hypervisor.interface import HypervisorError
 from coroctl.daemon.hypervisor.libvirt_errors import translate
 from coroctl.daemon.hypervisor.libvirt_metadata import Metadata
-from coroctl.daemon.hypervisor.requirements import hot_plugged_disks, missing_on_host, requirements_of
 from coroctl.daemon.hypervisor.state_files import StatePath
 
 if TYPE_CHECKING:
@@ -121,49 +121,6 @@ def test_state_that_is_too_large_is_refused(tmp_path: Path, monkeypatch: pytest.
     monkeypatch.setattr(state_files, "PACKED_MAX", 4)
     with pytest.raises(OSError, match="larger than"):
         state_files.read(tpm(tmp_path, permall=b"too much"))
-
-
-def test_what_a_node_lacks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(requirements, "SYS", tmp_path)
-    for path, text in {"top": "", "class/net/br0": "", "bus/usb/devices/1/idVendor": "046d\n"}.items():
-        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / path).write_text(text)
-    (tmp_path / "bus/usb/devices/1/idProduct").write_text("c52b\n")
-    wanted = requirements_of(f"""<domain><devices>
-      <disk><source file='{tmp_path}/top'/><backingStore><source file='{tmp_path}/base'/></backingStore></disk>
-      <disk><source file='{tmp_path}/iso' startupPolicy='optional'/></disk>
-      <interface type='bridge'><source bridge='br0'/></interface>
-      <interface type='bridge'><source bridge='br1'/></interface>
-      <interface type='network'><source network='default'/></interface>
-      <hostdev><source><address domain='0x0000' bus='0x06' slot='0x12' function='0x5'/></source></hostdev>
-      <hostdev><source><vendor id='0x046d'/><product id='0xc52b'/></source></hostdev>
-      <hostdev><source><vendor id='0x1234'/><product id='0xbeef'/></source></hostdev>
-    </devices></domain>""")
-    lacking = {one.what for one in missing_on_host(set(wanted), 0)}
-    assert lacking == {f"disk {tmp_path}/base", "bridge br1", "PCI device 0000:06:12.5", "USB device 1234:beef"}
-    assert [one.what for one in wanted if one.lookup in requirements.IN_LIBVIRT] == ["network default"]
-
-
-def test_what_a_node_lacks_that_libvirt_would_look_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(requirements, "SYS", tmp_path)
-    monkeypatch.setenv("PATH", str(tmp_path))
-    pool = tmp_path / "kernel/mm/hugepages/hugepages-2048kB/nr_hugepages"
-    pool.parent.mkdir(parents=True)
-    pool.write_text("0\n")
-    wanted = requirements_of(f"""<domain><memory unit='KiB'>4194304</memory><memoryBacking><hugepages/></memoryBacking>
-      <os firmware='efi'><type arch='x86_64' machine='q35'/><nvram><source dev='{tmp_path}/vars'/></nvram></os>
-      <devices><tpm><backend type='emulator'/></tpm></devices></domain>""")
-    assert {one.what for one in missing_on_host(set(wanted), 4095)} == {
-        f"NVRAM device {tmp_path}/vars",
-        *(f"program {name}" for name in ("swtpm", "swtpm_setup", "swtpm_ioctl")),
-        "huge pages",
-        "4096 MiB of free memory besides huge pages",
-    }
-    assert [one.what for one in wanted if one.lookup in requirements.IN_LIBVIRT] == ["UEFI firmware for x86_64 q35"]
-    pool.write_text("2048\n")
-    for name in ("vars", "swtpm", "swtpm_setup", "swtpm_ioctl"):
-        (tmp_path / name).touch(0o755)
-    assert not missing_on_host(set(wanted), 4096)
 
 
 UEFI = "<name>web</name><os firmware='efi'/>"

@@ -300,10 +300,11 @@ async def test_networks_pools_and_secrets_are_looked_up(monkeypatch: pytest.Monk
         side.begin()
         await received.until(lambda: received.seen("test"))
         (warning,) = await side.lacks("web", NEEDS.format(UUID))
-        assert warning.endswith(f"because these are missing: network other, storage pool other, secret {UUID}")
+        volumes = "volume a in storage pool default-pool, storage pool other"
+        assert warning.endswith(f"because these are missing: {volumes}, network other, secret {UUID}")
         monkeypatch.setattr(libvirt.virConnect, "networkLookupByName", no_daemon)
         (warning,) = await side.lacks("web", NEEDS.format(UUID))
-        assert "network default, network other, storage pool other" in warning
+        assert "storage pool other, network default, network other" in warning
 
 
 @pytest.mark.parametrize(

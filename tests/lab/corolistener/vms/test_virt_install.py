@@ -65,7 +65,8 @@ def test_a_node_without_uefi_firmware_is_a_warning(cluster: Cluster, vm: Install
     assert f"{NAME} on node" not in check
     assert "virsh migrate" in adopt
     lab.run(other, "mount", "-t", "tmpfs", "empty", DESCRIPTIONS)
-    warning = f"{NAME} on {other}: it would not start there, because these are missing: UEFI firmware"
+    refusal = "support for its definition (operation failed: Unable to find any firmware to satisfy 'efi')"
+    warning = f"{NAME} on {other}: it would not start there, because these are missing: {refusal}"
     lab.until(lambda: all(warning in text for text in said()), 60, "a warning from adopt and from check")
     lab.run(other, "umount", DESCRIPTIONS)
     lab.until(lambda: not any("would not start" in text for text in said()), 60, "the warning to end")

@@ -1,0 +1,165 @@
+"""The disks that a VM's XML names, and how each can be reached. Pure."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from typing import TYPE_CHECKING, NamedTuple
+from urllib.parse import quote
+
+from coroctl.daemon.hypervisor.definition import parsed
+
+if TYPE_CHECKING:
+    from xml.etree.ElementTree import Element
+
+_PORTS = {
+    "nbd": (10809,),
+    "http": (80,),
+    "https": (443,),
+    "ftp": (21,),
+    "ftps": (990,),
+    "gluster": (24007,),
+    "iscsi": (3260,),
+    "rbd": (3300, 6789),
+    "ssh": (22,),
+    "nfs": (2049,),
+}
+_BY_URI = frozenset({"nbd", "http", "https", "ftp", "ftps", "gluster"})
+"""qemu-img can open these as QEMU would. An iSCSI login needs the guest's initiator name, and could end its session."""
+_LOGINS = ("auth", "cookies", "ssl", "identity")
+
+
+class File(NamedTuple):
+    """A file or a block device."""
+
+    path: str
+
+
+class Volume(NamedTuple):
+    pool: str
+    name: str
+
+
+class Remote(NamedTuple):
+    """A network disk."""
+
+    name: str
+    """For people, without credentials."""
+    server: str
+    """Disks with the same value hang together."""
+    uri: str = ""
+    """For qemu-img. Empty if it could not open the disk as QEMU would; then only `addresses` are tried."""
+    addresses: tuple[tuple[str, int], ...] = ()
+
+
+class Image(NamedTuple):
+    source: File | Volume | Remote
+    format: str
+    """Empty if the image must only exist. The format is never probed: a guest could forge a header in a raw image."""
+    is_writable: bool = False
+
+
+class Disk(NamedTuple):
+    images: tuple[Image, ...]
+    """The top image, and its backing chain as far as the XML names it."""
+    is_complete: bool
+    """The XML ends the chain, so libvirt ignores the backing file in the last image's header."""
+
+
+def disks_of(domain: Element) -> tuple[Disk, ...]:
+    """Return the disks without which the VM does not start."""
+    found = (_disk(disk) for disk in domain.iterfind("devices/disk"))
+    return tuple(disk for disk in found if disk.images)
+
+
+def _disk(disk: Element) -> Disk:
+    images: list[Image] = []
+    layer: Element | None = disk
+    while layer is not None and (source := _source(layer)) is not None:
+        images.append(Image(source, _format(layer), layer is disk and _is_lasting(disk)))
+        layer = layer.find("backingStore")
+    return Disk(tuple(images), is_complete=layer is not None)
+
+
+def _format(layer: Element) -> str:
+    is_drive = layer.get("device") in ("cdrom", "floppy") and layer.find("source[@dev]") is not None
+    if is_drive or layer.find("source[@dir]") is not None:  # Opening a drive could close its tray.
+        return ""
+    named = layer.find("driver[@type]" if layer.tag == "disk" else "format[@type]")
+    name = "raw" if named is None else named.attrib["type"]
+    # An image in a slice does not begin at the beginning of its file.
+    return "raw" if name == "iso" or layer.find("source/slices") is not None else name
+
+
+def _source(layer: Element) -> File | Volume | Remote | None:
+    source = layer.find("source")
+    if source is None or source.get("startupPolicy") == "optional":
+        return None
+    if path := source.get("file") or source.get("dev") or source.get("dir"):
+        return File(path)
+    if source.get("pool"):
+        return Volume(source.attrib["pool"], source.get("volume", ""))
+    return _remote(layer, source) if source.get("protocol") else None
+
+
+def _remote(layer: Element, source: Element) -> Remote:
+    protocol = source.attrib["protocol"]
+    name = source.get("name", "")
+    hosts = source.findall("host")
+    addresses = tuple(address for host in hosts for address in _addresses(host, protocol))
+    authority = _authority(*addresses[0]) if addresses else ""
+    shown = f"{protocol}://{authority}/{name.lstrip('/')}"
+    server = f"{protocol}://{authority}"
+    needs_login = any(part.find(tag) is not None for part in (layer, source) for tag in _LOGINS)
+    # A query may hold a token, and every user can read the arguments of qemu-img.
+    if needs_login or source.get("tls") == "yes" or source.get("query"):
+        return Remote(shown, server, addresses=addresses)
+    if protocol == "nbd" and hosts and (socket := hosts[0].get("socket")):
+        return Remote(f"{shown} at {socket}", socket, f"nbd+unix:///{quote(name)}?socket={quote(socket)}")
+    if protocol in _BY_URI and len(addresses) == 1:
+        return Remote(shown, server, f"{server}/{quote(name if protocol == 'nbd' else name.lstrip('/'))}")
+    return Remote(shown, server, addresses=addresses)
+
+
+def _addresses(host: Element, protocol: str) -> list[tuple[str, int]]:
+    if not (name := host.get("name")):
+        return []
+    port = host.get("port", "")
+    return [(name, number) for number in ((int(port),) if port.isdecimal() else _PORTS.get(protocol, ()))]
+
+
+def _authority(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def backing_of(overlay: File | Remote, name: str, format_name: str) -> Image:
+    """Return the image that the header of `overlay` names. Without a format there, it is only read as raw."""
+    format_name = format_name or "raw"
+    if found := re.match(r"([\w+]+):(?://(?:[^/@]*@)?([^/?]*)([^?]*))?", name):
+        protocol, authority, path = found.groups("")
+        return Image(Remote(f"{protocol}://{authority}{path}", f"{protocol}://{authority}", name), format_name)
+    if isinstance(overlay, File):
+        return Image(File(posixpath.join(posixpath.dirname(overlay.path), name)), format_name)
+    if name.startswith("/"):
+        return Image(File(name), format_name)
+    shown, uri = (posixpath.join(posixpath.dirname(text), name) for text in (overlay.name, overlay.uri))
+    return Image(Remote(shown, overlay.server, uri), format_name)
+
+
+def hot_plugged_disks(live_xml: str, xml: str) -> list[str]:
+    """Return the targets, such as ``vdb``, of writable disks that the VM uses now and would not after a restart."""
+    kept = _writable(parsed(xml))
+    return [target for target, image in _writable(parsed(live_xml)).items() if kept.get(target) != image]
+
+
+def _writable(domain: Element) -> dict[str, tuple[str | None, ...]]:
+    found = {}
+    for disk in domain.iterfind("devices/disk"):
+        source, target = disk.find("source"), disk.find("target")
+        if source is not None and target is not None and _is_lasting(disk):
+            found[target.get("dev", "")] = tuple(map(source.get, ("file", "dev", "name", "volume")))
+    return found
+
+
+def _is_lasting(disk: Element) -> bool:
+    return disk.find("readonly") is None and disk.find("transient") is None

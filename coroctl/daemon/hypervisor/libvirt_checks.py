@@ -1,0 +1,151 @@
+"""Asks libvirt whether it accepts a definition, and whether it has the objects that a VM needs.
+
+No question makes libvirtd touch a VM's storage, create a device or run a script.
+"""
+
+from __future__ import annotations
+
+import re
+import threading
+import time
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+from xml.etree import ElementTree as ET
+
+from coroctl.daemon.hypervisor.definition import parsed
+from coroctl.daemon.hypervisor.disks import File, Volume
+from coroctl.daemon.hypervisor.interface import HypervisorError
+from coroctl.daemon.hypervisor.lane import Fault
+from coroctl.daemon.hypervisor.libvirt_errors import one_line
+from coroctl.daemon.hypervisor.libvirt_session import library
+from coroctl.daemon.hypervisor.probes import QemuUser
+from coroctl.daemon.hypervisor.requirements import Lookup, Requirement
+
+if TYPE_CHECKING:
+    from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
+    from coroctl.daemon.hypervisor.libvirt_session import Session
+
+QEMU_CONF = Path("/etc/libvirt/qemu.conf")
+BATCH_S = 0.5
+_NO_DAEMON = re.compile(r"virt(network|storage|secret)d-sock")
+_NOWHERE = "/dev/null"
+_CHARACTER_DEVICES = ("serial", "parallel", "console", "channel")
+_LEFT_OUT = (
+    ("devices", "interface"),  # libvirt would create a tap device, and run the interface's script.
+    ("devices", "disk[@type='volume']"),  # It would read the volume, with the pool locked.
+    ("devices/disk", "backingStore"),  # That may be a volume, too.
+    ("devices", "tpm/backend[@type='passthrough']/.."),  # It would open the TPM, which allows one user.
+    ("devices", "hostdev[@type='scsi_host']"),  # It would open /dev/vhost-scsi.
+    ("devices/hostdev", "teaming"),  # It names an interface.
+    # A guest's sockets and logs must not depend on when a version of libvirt opens them.
+    *(("devices", f"{tag}/source[@path]/..") for tag in _CHARACTER_DEVICES),
+    ("devices/*", "log"),
+)
+
+
+class Trial(NamedTuple):
+    """Can libvirt make a command line for this node's QEMU from the XML (virsh domxml-to-native)?"""
+
+    xml: str
+
+
+class WhoRunsQemu(NamedTuple):
+    """Is answered with a QemuUser."""
+
+
+Question = Trial | WhoRunsQemu | Volume | Requirement
+Answer = QemuUser | File | bool
+
+
+def trial_of(xml: str) -> Trial | None:
+    """Return the question about a definition, without the parts that libvirt would act on; None if it is not QEMU's."""
+    domain = parsed(xml)
+    if domain.get("type") not in ("kvm", "qemu"):
+        return None
+    for parents, children in _LEFT_OUT:
+        for parent in domain.findall(parents):
+            for child in parent.findall(children):
+                parent.remove(child)
+    # libvirt would look at these files, and one of its threads would hang with their storage.
+    for attribute in ("file", "dev"):
+        for source in (*domain.iterfind("devices/disk/source"), *domain.iterfind("os/nvram/source")):
+            if attribute in source.attrib:
+                source.set(attribute, _NOWHERE)
+    for nvram in domain.iterfind("os/nvram"):
+        if nvram.find("source") is None:
+            nvram.text = _NOWHERE
+    return Trial(ET.tostring(domain, encoding="unicode"))
+
+
+class Asker:
+    """Puts the questions of one lane to libvirtd."""
+
+    def __init__(self, driver: Libvirt) -> None:
+        self._driver = driver
+        self._under_way = threading.Lock()
+
+    async def __call__(self, questions: list[Question]) -> dict[Question, Answer | Fault]:
+        return await self._driver.look("ask libvirt", partial(self._ask, questions))
+
+    def _ask(self, questions: list[Question], session: Session) -> dict[Question, Answer | Fault]:
+        # The driver leaves a late call behind. More of those would use up libvirtd's threads, and hold up a pause.
+        if not self._under_way.acquire(blocking=False):
+            raise HypervisorError("libvirtd has not answered an earlier question")
+        try:
+            answers = {}
+            end = time.monotonic() + BATCH_S
+            with session.kept_open() as connection:
+                for question in questions:
+                    answers[question] = _answer(connection, question)
+                    if time.monotonic() >= end:
+                        break
+            return answers
+        finally:
+            self._under_way.release()
+
+
+def _answer(connection: Any, question: Question) -> Answer | Fault:
+    virt = library()
+    try:
+        match question:
+            case Trial(xml):
+                return bool(connection.domainXMLToNative("qemu-argv", xml))
+            case WhoRunsQemu():
+                return _qemu_user(connection)
+            case Volume(pool, name):
+                return File(connection.storagePoolLookupByName(pool).storageVolLookupByName(name).path())
+            case Requirement():
+                return _exists(connection, question) or Fault()
+    except virt.libvirtError as error:
+        absent = (
+            virt.VIR_ERR_NO_NETWORK,
+            virt.VIR_ERR_NO_STORAGE_POOL,
+            virt.VIR_ERR_NO_STORAGE_VOL,
+            virt.VIR_ERR_NO_SECRET,
+            virt.VIR_ERR_NO_SUPPORT,
+        )
+        said = one_line(error.get_error_message() or str(error))
+        # With modular daemons each kind has a socket of its own, which may not be enabled.
+        is_absent = error.get_error_code() in absent or _NO_DAEMON.search(said)
+        return Fault("" if is_absent and not isinstance(question, Trial) else said)
+
+
+def _exists(connection: Any, requirement: Requirement) -> bool:
+    if requirement.lookup is Lookup.SECRET:
+        return connection.secretLookupByUUIDString(requirement.key) is not None
+    if requirement.lookup is Lookup.NETWORK:
+        return bool(connection.networkLookupByName(requirement.key).isActive())
+    return bool(connection.storagePoolLookupByName(requirement.key).isActive())
+
+
+def _qemu_user(connection: Any) -> QemuUser:
+    label = parsed(connection.getCapabilities()).findtext("host/secmodel[model='dac']/baselabel", "")
+    ids = re.fullmatch(r"\+(\d+):\+(\d+)", label)
+    if ids is None:
+        return QemuUser()
+    try:
+        settings = QEMU_CONF.read_text(errors="replace")
+    except FileNotFoundError:
+        settings = ""
+    return QemuUser((int(ids[1]), int(ids[2])), not re.search(r"(?m)^\s*dynamic_ownership\s*=\s*0", settings))

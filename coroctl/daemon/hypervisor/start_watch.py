@@ -1,0 +1,124 @@
+"""Keeps checking whether this node could start each managed VM, and decides when a finding is reported.
+
+A new reason counts only if it is found again a few seconds later, with every question put anew. An image that a guest
+is writing to can look damaged for a moment, and a base image may have been deleted because nothing needs it any more.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+import time
+from typing import TYPE_CHECKING
+
+from coroctl.daemon.hypervisor.lane import Freshness
+from coroctl.daemon.hypervisor.start_check import Needs, StartCheck, needs_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
+    from coroctl.daemon.hypervisor.start_check import HostView
+    from coroctl.daemon.worker_thread import Tasks
+
+ROUND_S = 10.0
+CONFIRM_S = 3.0
+GATHER_S = 0.3
+"""The least time between two passes over all VMs, however fast answers arrive."""
+AT_ONCE_S = 2.2
+"""The preflight of an adoption waits for 3 s, in which the definition must be fetched as well."""
+BUSY_S = 0.005
+"""The longest that a pass keeps the loop to itself."""
+
+
+class StartWatch:
+    """`texts` returns the definitions by name. `changed` is called when `reasons` has changed."""
+
+    def __init__(
+        self, driver: Libvirt, tasks: Tasks, texts: Callable[[], Mapping[str, str]], changed: Callable[[], None]
+    ) -> None:
+        self.reasons: dict[str, tuple[str, ...]] = {}
+        """What this node lacks, for each VM that it could not start. One that is not checked yet has no entry."""
+        self._driver = driver
+        self._texts = texts
+        self._changed = changed
+        self._check = StartCheck(driver, tasks, self.wake)
+        self._needs: dict[str, Needs] = {}
+        self._suspects: dict[str, float] = {}
+        """The VMs with a new reason, and from when on it is to be confirmed."""
+        self._round_began = -math.inf
+        self._news = asyncio.Event()
+        """Set, and replaced by a new event, whenever there is something new to check."""
+
+    def wake(self) -> None:
+        news, self._news = self._news, asyncio.Event()
+        news.set()
+
+    async def at_once(self, texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
+        """Check these definitions anew, and return the reasons of each. What takes too long is a reason, too."""
+        needs = {name: needs_of(text) for name, text in texts.items()}
+        began = time.monotonic()
+        fresh = Freshness(began, since=began)
+        while True:
+            view = self._check.view(fresh)
+            found = {name: self._check.check(needed, view, fresh) for name, needed in needs.items()}
+            if time.monotonic() >= began + AT_ONCE_S or not any(findings.awaited for findings in found.values()):
+                return {
+                    name: (*findings.reasons, *(f"{what} (not checked in time)" for what in findings.awaited))
+                    for name, findings in found.items()
+                }
+            await _wait(self._news, began + AT_ONCE_S)
+
+    async def follow(self) -> None:
+        while True:
+            news = self._news
+            began = time.monotonic()
+            if began >= self._round_began + ROUND_S:
+                self._round_began = began
+                self._check.begin_round()
+                self._driver.measure_memory()
+            before = dict(self.reasons)
+            # A node without a hypervisor is given no VMs, and need not be able to start any.
+            await self._pass(self._texts() if self._driver.is_connected() else {})
+            if self.reasons != before:
+                self._changed()
+            await asyncio.sleep(GATHER_S)
+            confirmations = (due for due in self._suspects.values() if due > began)
+            await _wait(news, min((self._round_began + ROUND_S, *confirmations)))
+
+    async def _pass(self, texts: Mapping[str, str]) -> None:
+        self.reasons = {name: reasons for name, reasons in self.reasons.items() if name in texts}
+        self._suspects = {name: due for name, due in self._suspects.items() if name in texts}
+        known, self._needs = self._needs, {}
+        if not texts:
+            return
+        view = self._check.view(Freshness(self._round_began))
+        rested = time.monotonic()
+        for name, text in texts.items():
+            self._needs[text] = known.get(text) or needs_of(text)
+            self._judge(name, self._needs[text], view)
+            if time.monotonic() >= rested + BUSY_S:
+                await asyncio.sleep(0)
+                rested = time.monotonic()
+
+    def _judge(self, name: str, needs: Needs, view: HostView) -> None:
+        now = time.monotonic()
+        since = self._suspects.get(name, -math.inf)
+        if now < since:
+            return
+        found = self._check.check(needs, view, Freshness(self._round_began, since))
+        if name not in self._suspects and not set(found.reasons) <= set(self.reasons.get(name, ())):
+            self._suspects[name] = now + CONFIRM_S
+        elif not found.awaited:  # That wait is bounded: a lane answers, or falls silent.
+            self._suspects.pop(name, None)
+            if found.reasons:
+                self.reasons[name] = tuple(found.reasons)
+            else:
+                self.reasons.pop(name, None)
+
+
+async def _wait(event: asyncio.Event, until: float) -> None:
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(until - time.monotonic()):
+            await event.wait()

@@ -1,0 +1,124 @@
+"""Finds out whether this node can reach files and open images, with a lane for each mount, drive and server.
+
+Every round looks at every file, which is cheap. An image is opened when that shows a change, and otherwise rarely.
+"""
+
+from __future__ import annotations
+
+import time
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.daemon.hypervisor import paths, probes
+from coroctl.daemon.hypervisor.lane import Fault, Lane
+from coroctl.daemon.hypervisor.paths import Found, Link
+from coroctl.daemon.hypervisor.probes import Opened, Probe, QemuUser
+from coroctl.daemon.service import mounts
+from coroctl.daemon.worker_thread import on_thread
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.daemon.hypervisor.disks import Remote
+    from coroctl.daemon.hypervisor.lane import Freshness
+    from coroctl.daemon.service.mounts import Mount
+    from coroctl.daemon.worker_thread import Tasks
+
+LINKS_MAX = 40
+SAMPLE_S = 15.0
+"""Nothing cheap shows that a drive or a server has failed. So in each round, one that has been left alone for this
+long has one of its images opened."""
+
+
+class Place(NamedTuple):
+    """Where a path leads."""
+
+    path: str
+    mount: Mount
+    found: Found
+
+    @property
+    def is_read_only(self) -> bool:
+        return "ro" in self.mount.options and not self.found.drives
+
+
+class _Storage(NamedTuple):
+    name: str
+    is_sampled: bool = False
+
+
+class Storages:
+    """The methods return at once, with None while an answer is awaited."""
+
+    def __init__(self, tasks: Tasks, changed: Callable[[], None]) -> None:
+        self._tasks = tasks
+        self._changed = changed
+        self._mounts: Lane[None, dict[str, Mount]] = Lane(_read_mounts, tasks, changed)
+        self._looks: dict[str, Lane[str, Found | Link]] = {}
+        self._probes: dict[_Storage, Lane[Probe, Opened]] = {}
+
+    def begin_round(self) -> None:
+        self._looks = {name: lane for name, lane in self._looks.items() if not lane.tidy()}
+        self._probes = {storage: lane for storage, lane in self._probes.items() if not lane.tidy()}
+        limit = time.monotonic() - SAMPLE_S
+        sampled = (lane for storage, lane in self._probes.items() if storage.is_sampled and lane.is_idle)
+        if quiet := [lane for lane in sampled if lane.last_asked <= limit]:
+            min(quiet, key=lambda lane: lane.last_asked).sample()
+
+    def place(self, path: str, fresh: Freshness) -> Place | Fault | None:
+        table = self._mounts.answer(None, fresh)
+        if not isinstance(table, dict):
+            return table
+        for _ in range(LINKS_MAX):
+            mount = paths.mount_of(path, table)
+            if _name(mount) not in self._looks:
+                self._looks[_name(mount)] = Lane(partial(_look, mount.where), self._tasks, self._changed)
+            found = self._looks[_name(mount)].answer(path, fresh)
+            if not isinstance(found, Link):
+                return Place(path, mount, found) if isinstance(found, Found) else found
+            path = found.target
+        return Fault("Too many levels of symbolic links")
+
+    def open_file(
+        self, place: Place, format_name: str, user: QemuUser, fresh: Freshness, *, is_written: bool = False
+    ) -> Opened | Fault | None:
+        """Open an image. Without a format, only make sure that the file exists."""
+        found = place.found
+        if format_name and found.may_open:
+            probe = probes.of_file(place.path, format_name, user, is_device=bool(found.drives))
+        elif not found.identity:
+            probe = probes.of_existence(place.path, user)
+        else:
+            return Opened()
+        storage = _Storage(found.drives, is_sampled=True) if found.drives else _Storage(_name(place.mount))
+        basis = found.identity if is_written else found
+        return self._lane(storage).answer(probe, fresh, costly=True, basis=basis)
+
+    def open_remote(self, remote: Remote, format_name: str, user: QemuUser, fresh: Freshness) -> Opened | Fault | None:
+        if not remote.uri and not remote.addresses:  # Only the client's own configuration names the servers.
+            return Opened()
+        lane = self._lane(_Storage(remote.server, is_sampled=True))
+        return lane.answer(probes.of_remote(remote, format_name, user), fresh, costly=True)
+
+    def run_emulator(self, place: Place, user: QemuUser, fresh: Freshness, basis: object) -> Opened | Fault | None:
+        lane = self._lane(_Storage(place.path))
+        return lane.answer(probes.of_emulator(place.path, user), fresh, costly=True, basis=basis)
+
+    def _lane(self, storage: _Storage) -> Lane[Probe, Opened]:
+        if storage not in self._probes:
+            self._probes[storage] = Lane(partial(probes.run, storage.name), self._tasks, self._changed)
+        return self._probes[storage]
+
+
+def _name(mount: Mount) -> str:
+    """Return a name that differs for a new mount in the place of one that still hangs."""
+    return f"{mount.device} {mount.where}"
+
+
+async def _read_mounts(_: list[None]) -> dict[None, dict[str, Mount] | Fault]:
+    table = await on_thread("mounts", mounts.by_mount_point)
+    return {None: table if "/" in table else Fault("cannot be checked: the list of mounts cannot be read")}
+
+
+async def _look(mount_point: str, wanted: list[str]) -> dict[str, Found | Link | Fault]:
+    return await on_thread(f"files: {mount_point}", partial(paths.look, mount_point, wanted))
