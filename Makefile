@@ -78,7 +78,7 @@ packages-lab:
 	@scripts/debian-packages lab
 
 packages-bench:
-	@scripts/debian-packages lab bench ssh
+	@scripts/debian-packages lab bench ssh machines
 
 packages-screenshots:
 	@scripts/debian-packages lab screenshots ssh pacemaker
@@ -142,7 +142,7 @@ test-lint:
 	@mkdir -p $(dir $(LINT_LOG))
 	@nice $(MAKE) --no-print-directory lint >$(LINT_LOG) 2>&1 && rm $(LINT_LOG) && echo "lint and types: passed"
 
-bench: packages-bench venv ## measure; the figures of docs/reference/numbers.md come from here. BENCH=contenders: only that part
+bench: packages-bench venv libvirt ## measure; the figures of docs/reference/numbers.md come from here. BENCH=contenders: only that part
 	$(SUDO) $(BIN)/python -m tests.bench $(BENCH)
 
 soak: packages-soak venv libvirt theme ## what CI runs after make test: thorough tests, random schedules and real clusters (root)

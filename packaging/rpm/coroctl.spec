@@ -27,6 +27,7 @@ Recommends: iputils
 Recommends: logrotate
 # Not python3-libvirt by name: on EL 9 that is for Python 3.9, which cannot run coroctl.
 Suggests: %{any_python libvirt-python}
+Suggests: qemu-img
 Enhances: corosync
 
 %description

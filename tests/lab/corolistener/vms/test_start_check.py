@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
+import subprocess
 
 import pytest
 
 from coroctl.lab.lifecycle import Wanted
+from coroctl.lab.node import enter
 from coroctl.lab.vms.vms import SHARED
 from tests.lab.marks import VARIANT
 
@@ -62,19 +65,17 @@ def test_a_hung_mount_is_reported_for_its_vms_alone_and_nothing_piles_up(cluster
     for name in ("a", "b"):
         define(cluster, name, disk("/srv/other/a.qcow2"))
         adopt(cluster, name)
-    cluster.shell(OTHER, f"systemd-run -q -u silent sh -c 'exec 0<>/dev/fuse; {FUSE}; exec sleep 300'")
-    try:
+    plan = cluster.lab.plan
+    with os.fdopen(os.open("/dev/fuse", os.O_RDWR), "rb") as silent_server:
+        subprocess.run([*enter(plan, plan.node(OTHER)), *FUSE.split()], stdin=silent_server, check=True)
         for name in ("a", "b"):
             wait_for(cluster, f"{name} on {OTHER}: it would not start there")
         assert "disk /srv/other/a.qcow2 (no answer)" in warnings(cluster, OTHER)
         assert "vm1" not in warnings(cluster, OTHER)
         stuck = cluster.shell(OTHER, "ps -eLo wchan:40,comm | grep -E '^(fuse|request_wait)' || true").splitlines()
-        assert len(stuck) <= 2, stuck
-        assert not any("libvirt" in line or "rpc" in line for line in stuck)
-        cluster.shell(OTHER, "systemctl stop silent")
-        wait_for(cluster, "disk /srv/other/a.qcow2 (Transport endpoint is not connected)")
-    finally:
-        cluster.shell(OTHER, "systemctl stop silent || true; umount -l /srv/other")
+        assert len(stuck) == 1, stuck
+    wait_for(cluster, "disk /srv/other/a.qcow2 (Transport endpoint is not connected)")
+    cluster.shell(OTHER, "umount -l /srv/other")
     wait_until_ready(cluster)
 
 
@@ -96,13 +97,18 @@ def test_the_check_leaves_no_trace_and_finds_a_port_that_is_taken(cluster):
 
 def test_a_definition_that_the_other_qemu_does_not_accept(cluster):
     emulator = "/usr/local/bin/qemu"
+
+    def install(node, architecture):
+        script = f'#!/bin/sh\nexec qemu-system-{architecture} "$@"'
+        cluster.shell(node, f"echo '{script}' >{emulator}; chmod +x {emulator}")
+
     for node in cluster.lab.names:
-        cluster.shell(node, f"ln -s /usr/bin/qemu-system-{'i386' if node == OTHER else 'x86_64'} {emulator}")
+        install(node, "i386" if node == OTHER else "x86_64")
     define(cluster, "wide", "", emulator)
     adopt(cluster, "wide")
     wait_for(cluster, "support for its definition (")
     assert not warnings(cluster, OWNER)
-    cluster.shell(OTHER, f"ln -sf /usr/bin/qemu-system-x86_64 {emulator}")
+    install(OTHER, "x86_64")
     wait_until_ready(cluster)
 
 
