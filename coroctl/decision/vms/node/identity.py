@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from coroctl.decision.vms.state import LocalVms, VmStepContext
     from coroctl.decision.vms.types import Domain, ManagedVm
 
+MAY_RUN = frozenset({Seen.RUNNING, Seen.UNKNOWN})
 UNDEFINED = (
     "it was undefined with virsh, and is not restarted here; to delete it, run coroctl vm forget; to define it again"
     " and run it, coroctl vm start"
@@ -56,13 +57,13 @@ def note_renamed(ctx: VmStepContext) -> None:
 def aliases(local: LocalVms) -> tuple[Alias, ...]:
     """Return the renamed VMs for a heartbeat. Those that run come first, because they keep others from starting."""
     found = [Alias(name, domain.seen) for name, domain in sorted(local.renamed.items())]
-    return tuple(sorted(found, key=lambda alias: alias.seen is not Seen.RUNNING)[:REPORTS_MAX])
+    return tuple(sorted(found, key=lambda alias: alias.seen not in MAY_RUN)[:REPORTS_MAX])
 
 
 def runs_elsewhere(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    """Return True if another node says that it runs the VM's UUID under another name."""
-    running = Alias(vm.name, Seen.RUNNING)
-    is_reported = any(running in fact.vm_status.aliases for fact in replication.heard(ctx).values())
+    """Return True if another node has the VM's UUID under another name, and that copy may be running."""
+    found = (alias for fact in replication.heard(ctx).values() for alias in fact.vm_status.aliases)
+    is_reported = any(alias.name == vm.name and alias.seen in MAY_RUN for alias in found)
     return is_reported and ctx.instance.mutation_flags.alias_is_not_started
 
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision.vms.node import definitions, dormant, foreign_vms, identity, live_migration, strays
 from coroctl.decision.vms.node.identity import domain_of
-from coroctl.decision.vms.node.local_vms import LIVE, has_stopped, needs_definition, owned
+from coroctl.decision.vms.node.local_vms import has_stopped, needs_definition, owned
 from coroctl.decision.vms.types import (
     NOTICES_MAX,
     REPORTS_MAX,
@@ -98,7 +98,7 @@ def seen_of(ctx: VmStepContext, vm: ManagedVm) -> Seen:
 
 
 def processes(ctx: VmStepContext) -> int:
-    """Return the number of managed VMs that have a process here; -1 if the hypervisor cannot be asked."""
+    """Return the number of managed VMs that may have a process here; -1 if the hypervisor cannot be asked."""
     if ctx.local.domains is None:
         return UNKNOWN_COUNT
     # M9 (b): no other node is given a spared copy's VM to run, so the watchdog need not reset this one for it.
@@ -111,7 +111,7 @@ def processes(ctx: VmStepContext) -> int:
             is_managed = vms[name].uuid == domain.uuid and (name not in spared or name in remembered)
         else:
             is_managed = name in remembered
-        if is_managed and domain.seen in LIVE:
+        if is_managed and domain.seen is not Seen.OFF:
             count += 1
     own_renamed = (domain for name, domain in ctx.local.renamed.items() if name in remembered)
-    return count + sum(1 for domain in own_renamed if domain.seen in LIVE)
+    return count + sum(1 for domain in own_renamed if domain.seen is not Seen.OFF)
