@@ -252,7 +252,13 @@ def interrupts(subject: Subject) -> bool:
     return is_stop and (not is_sure(subject) or any(may_run(vm) or _has_process(vm) for vm in _concerned(subject)))
 
 
+def _is_unmanaged(subject: Subject) -> bool:
+    return subject.vm is None and not subject.is_for_all_vms and is_sure(subject)
+
+
 def _stop(subject: Subject) -> Iterator[Effect]:
+    if _is_unmanaged(subject):
+        return
     vms = _concerned(subject)
     shut_down = f"shut down, and forced off after {subject.facts.vm_stop_s} s"
     if subject.is_for_all_vms:
@@ -280,6 +286,8 @@ def _stop_of(subject: Subject, vm: ManagedVm, shut_down: str) -> str:
 
 
 def _start(subject: Subject) -> Iterator[Effect]:
+    if _is_unmanaged(subject):
+        return
     vms = _concerned(subject)
     if subject.is_for_all_vms:
         yield Effect("machines", _all(subject, vms, "started"))

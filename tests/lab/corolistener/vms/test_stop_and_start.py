@@ -36,6 +36,7 @@ def test_a_vm_whose_start_fails_is_repaired_between_a_stop_and_a_start(cluster: 
     failed = lab.ask(first, "coroctl", "vm", "start", "vm1", "--yes")
     assert failed.returncode == 1, failed
     assert image in failed.stderr
+    cluster.checker.prove(failed.stderr)
 
     assert vm_cluster.order("vm", "stop", "vm1")
     owner = next(node.name for node in lab.plan.nodes if node.nodeid == vm_cluster.picture()["vm1"]["node"])
