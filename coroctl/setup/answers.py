@@ -115,7 +115,8 @@ def prompted(
     """Ask the user for the missing values, and return all of them. An empty answer accepts the proposed value."""
     answers = dict(keys)
     for key in asked:
-        if key not in keys:
+        needs_answer = key != "cloud_ip_dev" or "cloud_ip" in answers
+        if key not in keys and needs_answer:
             proposed = answers.get(key) or default_of(SECTION, key) or ""
             said = valid_answer(OPTIONS[key][1].partition(";")[0], proposed, SECTIONS[SECTION][key])
             if said != proposed:

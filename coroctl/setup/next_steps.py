@@ -125,6 +125,8 @@ def _swap(now: Situation, way: Way, recipe: Sequence[Step]) -> Iterator[Step]:
     listener, nodes = now.cluster.listener, (*now.by_priority, *now.witnesses)
     first, standbys = (now.by_priority[:1], now.by_priority[1:]) if way is PLAIN else (now.by_priority, now.by_priority)
     title = f"stop {'the service' if way is PLAIN else 'keepalived'} on the standbys"
+    if not (listener.cloud_ip or listener.service):
+        title = "prepare the standbys"
     yield Step(title, (Run(standbys, f"{way.command} leave"),), phase=Phase.LEAVE)
     yield from recipe  # keepalived can no longer fail over, and promote another database.
     if (way is PLAIN or recipe) and listener.node_check and listener.node_check_passes != "one":

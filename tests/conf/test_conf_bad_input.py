@@ -46,6 +46,14 @@ def test_good_file_is_quiet(data: bytes) -> None:
     assert lint(data) == ()
 
 
+def test_a_missing_virtual_ip_is_reported_unless_the_cluster_only_runs_vms() -> None:
+    with_service = GOOD.replace(b"  cloud_ip: 10.0.0.100\n", b"").replace(
+        b"    prio:", b"    replication: on\n    prio:"
+    )
+    assert [finding.code for finding in lint(with_service)] == ["no-cloud-ip"]
+    assert not lint(with_service.replace(b"  service: vmmgr.service\n", b""))
+
+
 def test_good_file_is_quiet_on_its_own_node() -> None:
     assert lint(GOOD, FILE, HERE) == ()
 
