@@ -6,6 +6,7 @@ import re
 import shlex
 from typing import TYPE_CHECKING
 
+from coroctl.control.change import EXIT_UNKNOWN
 from coroctl.lab import manager_stub
 from coroctl.lab.host.run import until
 from coroctl.lab.vms import vms
@@ -115,7 +116,9 @@ def switch_off_and_on(lab: Lab, guests: Iterable[str]) -> None:
         lab.start(node)
     lab.until(lambda: lab.ask("node1", *listing.split()).stdout.count("joined") == len(lab.names), WAIT_S, "all nodes")
     assert service_log(lab) == [*logged, f"stop {master}"]
-    type_on(lab, "node1", resume_master.replace("MASTER", master))
+    resumed = lab.ask("node1", *resume_master.replace("MASTER", master).split(), "--yes", timeout_s=WAIT_S)
+    assert resumed.returncode in (0, EXIT_UNKNOWN), resumed  # The runbook says when the outcome is unknown.
+    assert master_of(lab) == master
     type_on(lab, "node1", *(resume_standby.replace("STANDBY", host) for host in standbys), start)
     assert {name: running_on(lab, name) for name in places} == places
     for name, host in places.items():
