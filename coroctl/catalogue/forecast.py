@@ -33,7 +33,8 @@ def sentence(note: Note, names: Names) -> str:
 
     Its fields `wait` and `barred` have codes of catalogue/reasons.py, and `hosts` has codes of `SENTENCES`.
     """
-    fields = {key: sentence(value, names) if isinstance(value, Note) else value for key, value in note.fields.items()}
+    fields = dict(note.fields)
+    fields |= {key: sentence(value, names) for key, value in fields.items() if isinstance(value, Note)}
     if "hosts" in fields:
         hosts = (Note(code, {"nodes": nodes, "what": what}) for code, nodes, what in fields["hosts"])
         fields["hosts"] = "; ".join(sentence(host, names) for host in hosts)

@@ -86,6 +86,7 @@ def test_a_rolling_run_leaves_a_node_in_service_whose_vm_has_lost_its_targets(cl
     assert not cluster.node(3).maintenance.is_closed
 
 
+@pytest.mark.slow
 def test_a_vm_does_not_return_to_a_node_that_now_lacks_something(cluster):
     before = cluster.places()
     perform(cluster, BEGIN, 2)
