@@ -19,7 +19,8 @@ from coroctl.daemon.status.facts import DaemonFacts, Votes
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status
 from coroctl.daemon.status.vms import inventory_json, summary_json
-from coroctl.decision.operator_requests import Answer, ChangeKind, Verdict
+from coroctl.decision.events import Asked
+from coroctl.decision.operator_requests import COLD, Answer, ChangeKind, Verdict
 from coroctl.decision.vms.events import DomainRead
 from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.master.other_copies import nodes_to_ask
@@ -123,6 +124,9 @@ class Served:
         return Client(str(self.run), self._cluster.virtual_time)
 
     def post_event(self, event: Event) -> None:
+        if isinstance(event, Asked):
+            edit = event.request.edit
+            self._cluster.checker.guests.asked(edit.verb, edit.text, cold=edit.value == COLD)
         self.sim_node.deliver(event)
 
     def clock(self) -> int:

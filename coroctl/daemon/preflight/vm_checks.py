@@ -35,7 +35,7 @@ from coroctl.decision.vms.master import other_copies
 from coroctl.decision.vms.master.forgetting import is_defined_on_owner
 from coroctl.decision.vms.master.requests import CLOSED, immovable, misfit
 from coroctl.decision.vms.node.live_migration import may_be_live, under_way
-from coroctl.decision.vms.types import BY_ITSELF, LACKS, NOTHING, ManagedVm, Seen, Wanted
+from coroctl.decision.vms.types import BY_ITSELF, NOTHING, ManagedVm, Seen, Wanted
 from coroctl.words import agreeing, listed, plural
 
 if TYPE_CHECKING:
@@ -228,7 +228,7 @@ def portable(subject: Subject, vm: ManagedVm, node: NodeId) -> Iterator[Check]:
     """Repeat a node's warnings about a VM. That it lacks something is known even if its notice is not."""
     name = subject.label(node)
     warnings = warnings_about(subject, vm, node)
-    if lacks_something(subject, vm, node) and not any(text.startswith(LACKS) for text in warnings):
+    if lacks_something(subject, vm, node) and not warnings:
         warnings.append(f"it may not start there; coroctl vms on {name} says what is missing")
     for text in warnings:
         yield Check("portable", Verdict.WARN, f"{vm.name} on {name}: {text}")
