@@ -21,7 +21,9 @@ class ServiceState(Enum):
     RUNNING = "running"
     """It was started on this master. No answer is checked, or none is known yet."""
     SERVING = "serving"
-    """The node is master, and no service is configured."""
+    """The node is master, and has a virtual IP but no service."""
+    ABSENT = "none"
+    """The node is master of a cluster that has only VMs."""
     NO_ANSWER = "no answer"
     STARTING = "starting"
     STOPPING = "stopping"
@@ -76,6 +78,7 @@ def _of_master(snapshot: Snapshot, mastership: Mastership, master: Node) -> Serv
         (ServiceState.STOPPING, is_leaving and not has_answered),
         (ServiceState.NO_ANSWER, "RESTARTING" in alarms or "GATE_CLOSED" in alarms),
         (ServiceState.NO_ANSWER, master.barred in _UNREACHABLE or _fails_all_probes(snapshot, master)),
+        (ServiceState.ABSENT, snapshot.has_only_vms),
         (ServiceState.SERVING, not mastership.service),
         # With nothing to check, the daemon records the unit's start as its first answer.
         (ServiceState.ANSWERS, has_answered and (has_ports or mastership.has_service_check)),

@@ -5,8 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Annotated, NamedTuple
 
-from coroctl.catalogue.reasons import STORED_NAMES
+from coroctl.catalogue.reasons import worded
+from coroctl.decision.vms.types import RECOVERY
 from coroctl.model import NodeId, VmNotice
+
+STOPPED = "stopped by request"
+DORMANT = "off since adoption"
 
 
 class LastMove(NamedTuple):
@@ -17,11 +21,6 @@ class LastMove(NamedTuple):
     why: str
     at: Annotated[float, "time_s"]
     """Seconds since 1970."""
-
-    def described(self, name: Callable[[NodeId], str]) -> str:
-        """Return the nodes, by their `name`, and the reason."""
-        ends = [f"{word} {name(node)}" for word, node in (("from", self.source), ("to", self.target)) if node]
-        return f"{' '.join(ends)}: {STORED_NAMES.get(self.why, self.why)}"
 
 
 class VmView(NamedTuple):
@@ -53,6 +52,8 @@ class VmView(NamedTuple):
     """The nodes that could not start the VM."""
     renamed_on: tuple[NodeId, ...] = ()
     """The nodes whose libvirt has the VM's UUID under another name."""
+    stopped_by_request: bool = False
+    """Whether the VM is wanted off because of ``vm stop``, rather than since its adoption."""
 
     @property
     def state(self) -> str:
@@ -66,8 +67,35 @@ class VmView(NamedTuple):
         return "stopped" if self.seen in ("off", "left") else self.seen
 
     @property
+    def shown_state(self) -> str:
+        """The state for people, which also tells why a VM is off."""
+        if self.stopping:
+            return "stopping"
+        if self.wanted == "off" and self.seen == "unknown":
+            return "unknown"
+        if self.state == "off":
+            return STOPPED if self.stopped_by_request else DORMANT
+        if self.wanted == "off" and self.state == "starting":
+            return "waiting"  # Its new node only defines it.
+        return "down" if self.state == "stopped" else self.state
+
+    @property
     def memory(self) -> str:
-        return f"{self.memory_mib} MiB" if self.memory_mib < 1024 else f"{self.memory_mib / 1024:.1f} GiB"
+        return memory_text(self.memory_mib)
+
+    def described_move(self, name: Callable[[NodeId], str]) -> str:
+        """Return the nodes of the last move, by their `name`, and its reason; empty if there was none."""
+        if (move := self.last_move) is None:
+            return ""
+        ends = [f"{word} {name(node)}" for word, node in (("from", move.source), ("to", move.target)) if node]
+        # That reason is stored with the grant, before anybody knows whether the start succeeds.
+        has_started = self.seen_on == self.node and self.seen in ("running", "paused") and not self.failed_on
+        why = "assigned for a start" if move.why == RECOVERY and not has_started else worded(move.why)
+        return f"{' '.join(ends)}: {why}"
+
+
+def memory_text(mib: int) -> str:
+    return f"{mib} MiB" if mib < 1024 else f"{mib / 1024:.1f} GiB"
 
 
 class VmList(NamedTuple):

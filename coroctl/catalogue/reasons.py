@@ -107,6 +107,7 @@ STORED_NAMES: Final = {
     "its start failed": "failed to start",
     "an operator moves it": "moved by an operator",
     "an operator moves it live": "live-migrated by an operator",
+    "it stays off, and is defined there": "defined there while stopped",
 }
 """Names of steps and of moves that are stored, and therefore never change, with the words that people read instead."""
 

@@ -204,6 +204,7 @@ class Daemon:
             self.node_info,
             event_log,
             vms=vm_core_loop.inventory_json,
+            unmanaged_vms=vm_core_loop.unmanaged_json,
             pace=pace,
         )
         self.downtime_meter = DowntimeMeter(self, self._tasks, note, self._measured)

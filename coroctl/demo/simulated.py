@@ -26,6 +26,7 @@ from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup,
 from coroctl.daemon.preflight.observed import master_of, surveyed
 from coroctl.daemon.preflight.preflight import run_checks
 from coroctl.daemon.preflight.role_move import MAY_MOVE_ROLE, question
+from coroctl.daemon.status import unmanaged_vms
 from coroctl.daemon.status.event_details import Logged, describe
 from coroctl.daemon.status.facts import DaemonFacts, Votes
 from coroctl.daemon.status.recent_history import RecentHistory
@@ -39,6 +40,7 @@ from coroctl.demo.story import ENCORE_S, NIGHT, PRIOS, STORY, Act, populated
 from coroctl.demo.world import SERVICE, DemoCluster, Fault
 from coroctl.errors import CoroctlError
 from coroctl.model import Link, LinkPeers, Mastership, Node, NodeId, NodeStatus, Snapshot, Source
+from coroctl.model.vms import Unmanaged, UnmanagedVm
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import Cluster, edited
 from coroctl.sources.corolistener.client import Outcome
@@ -122,6 +124,18 @@ class Simulated:
         """Return the VMs, as the same node reports them. Thread-safe."""
         known = self._vms
         return VmList((), known=False) if known is None else from_json(inventory_json(*known))
+
+    def unmanaged_vms(self) -> Unmanaged:
+        with self._lock:
+            observer = _observer(self._cluster)
+            if (known := _known(observer)) is None:
+                raise CoroctlError("corolistener is starting")
+            inventory = known.vm_state.replica.inventory
+            answers: dict[NodeId, Unmanaged | None] = dict.fromkeys(self._cluster.sim_nodes)
+            for node, host in self._cluster.sim_nodes.items():
+                if host is observer or (host.state is not None and self._cluster.network.hears(observer.node, node)):
+                    answers[node] = unmanaged_vms.of_host(_vms_of(host), inventory)
+            return unmanaged_vms.of_cluster(answers, inventory)
 
     def past(self, period_s: float) -> Past:
         """Return what the nodes have recorded. If the simulation runs, waits until the night is over."""
@@ -400,6 +414,11 @@ def _known(node: SimNode) -> Known | None:
     return None if vm_state is None or lease is None else Known(vm_state, facts_of(lease, _clock(node)))
 
 
+def _vms_of(host: SimNode) -> Iterator[UnmanagedVm]:
+    for name, vm in host.vm_core.hypervisor.all.items():
+        yield UnmanagedVm(name, host.node, vm.domain.uuid, vm.domain.seen.value, vm.memory_mib)
+
+
 def _facts(node: SimNode, past: RecentHistory | None = None) -> DaemonFacts:
     """Return what the daemon adds to the core's state."""
     members = node.cluster.files[node.loaded].settings.members
@@ -407,16 +426,17 @@ def _facts(node: SimNode, past: RecentHistory | None = None) -> DaemonFacts:
     total = sum(one.votes for one in members)
     known = _known(node)
     past = past or RecentHistory()
+    cluster = node.cluster
+    shown = cluster.shown_vms.setdefault(node.node, {}) if isinstance(cluster, DemoCluster) else None
     facts = DaemonFacts(
         "VMmanager",
         {one.node: numbered(one.node) for one in members},
         MASTERSHIP,
         transport="simulated",
         votes=Votes(present, total // 2 + 1, total),
-        vms=None if known is None else summary_json(*known),
+        vms=None if known is None else summary_json(*known, shown, cluster.timeline.now / SECOND),
         past=past,
     )
-    cluster = node.cluster
     if not isinstance(cluster, RecordingCluster):
         return facts
     past.alarms = cluster.alarms_of(node.node)

@@ -16,6 +16,7 @@ from coroctl.sim.world.node import SimNode
 from coroctl.sim.world.services import Services
 
 if TYPE_CHECKING:
+    from coroctl.daemon.status.vms import Cache
     from coroctl.decision.actions import RunStep
     from coroctl.decision.lease_types import Identity, LeaseId
     from coroctl.decision.settings import Settings
@@ -37,6 +38,8 @@ class Fault(Enum):
 class DemoCluster(RecordingCluster):
     def __init__(self, seed: int, settings: Settings) -> None:
         self.services: dict[NodeId, Service] = {}
+        self.shown_vms: dict[NodeId, Cache] = {}
+        """What each node's daemon keeps between two summaries of the VMs."""
         super().__init__(seed, settings)
         self.faults: frozenset[Fault] = frozenset()
         """Those in force. The console's thread reads it."""

@@ -60,7 +60,7 @@ from coroctl.model.nodes import (
     unnamed,
 )
 from coroctl.model.snapshot import FROM_SNAPSHOT, Availability, MissingData, Snapshot, Source, View, named
-from coroctl.model.vms import Failure, Paused, Stranded, VmNotice, VmSummary, Wait
+from coroctl.model.vms import Failure, Outage, Paused, Stranded, VmNotice, VmSummary, Wait
 
 __all__ = [
     "FROM_COROSYNC",
@@ -94,6 +94,7 @@ __all__ = [
     "NodeId",
     "NodeStatus",
     "OtherNode",
+    "Outage",
     "Pause",
     "Paused",
     "Qdevice",

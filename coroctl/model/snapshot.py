@@ -185,6 +185,13 @@ class Snapshot(NamedTuple):
         return self.mastership is not None or any(node.prio is not None or node.role is not None for node in self.nodes)
 
     @property
+    def has_only_vms(self) -> bool:
+        """Whether corolistener manages VMs, and has neither a virtual IP nor a service."""
+        if self.mastership is None or self.mastership.address or self.mastership.service:
+            return False
+        return self.vm_summary is not None and self.vm_summary.managed > 0
+
+    @property
     def has_no_cluster(self) -> bool:
         """Whether corosync does not run here, and has no configuration, or only Debian's example."""
         if self.views or self.is_for_corolistener:

@@ -36,6 +36,18 @@ class Paused(NamedTuple):
 
     node: NodeId
     machines: int
+    names: tuple[str, ...] = ()
+    """The first few of them."""
+
+
+class Outage(NamedTuple):
+    """The VMs that should run, and are in another state for longer than a start or a move explains."""
+
+    state: str
+    """down, paused or unknown."""
+    machines: int
+    names: tuple[str, ...]
+    """The first few of them."""
 
 
 class VmNotice(NamedTuple):
@@ -75,3 +87,30 @@ class VmSummary(NamedTuple):
     """How many nodes may fail before the VMs no longer fit into the memory; None without running VMs."""
     lacking: tuple[NodeId, ...] = ()
     """The nodes that lack something for a VM that should run, and is not their own."""
+    should_run: int | None = None
+    """The number of VMs that are wanted running; None if the daemon reports neither this nor the next two fields."""
+    running: int = 0
+    """How many of them are known to run."""
+    outages: tuple[Outage, ...] = ()
+    """Without the VMs in `paused`."""
+
+
+class UnmanagedVm(NamedTuple):
+    """A VM that a node's libvirt has, and whose UUID is not in the inventory."""
+
+    name: str
+    node: NodeId
+    uuid: str
+    state: str
+    """running, paused, off or unknown."""
+    memory_mib: int
+
+
+class Unmanaged(NamedTuple):
+    """The unmanaged VMs of one host or of all, sorted by name."""
+
+    vms: Annotated[tuple[UnmanagedVm, ...], "machines"]
+    unknown: tuple[NodeId, ...] = ()
+    """The hosts that have not reported theirs."""
+    omitted: int = 0
+    """How many more there are."""

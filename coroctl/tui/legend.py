@@ -3,10 +3,10 @@
 from typing import Final
 
 LEGEND: Final = (
-    "SERVING   the service is up, and one node can fail safely",
+    "SERVING   the service and the VMs are up, and one node can fail safely",
     "QUORATE   the cluster has quorum (shown where corolistener does not run)",
     "AT RISK   something is broken, or the next failure causes downtime",
-    "DOWN      no node serves the virtual IP",
+    "DOWN      no node is master, or VMs that should run are down",
     "NO QUORUM no reachable node is part of a majority",
     "UNKNOWN   the state of the cluster cannot be determined",
     "SWITCHING, CHANGING, DRILL, MAINTENANCE, JOINING   work in progress",

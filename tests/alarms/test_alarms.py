@@ -323,7 +323,7 @@ def test_a_warning_is_the_same_warning_on_every_node(code: str) -> None:
 
 def waiting(waits_for: WaitsFor, until: float | None = None, why: str = "") -> Snapshot:
     wait = Wait(TWO, reasons.sentence(waits_for.value), until, why, waits_for not in BY_ITSELF, waits_for.value)
-    return WELL._replace(vm_summary=VmSummary(3, (wait,), (), ()))
+    return WELL._replace(vm_summary=VmSummary(3, (wait,), (), (), should_run=3))
 
 
 @pytest.mark.parametrize("waits_for", list(WaitsFor))
@@ -347,7 +347,9 @@ def test_the_wait_counts_down_and_says_what_went_wrong() -> None:
 
 @pytest.mark.parametrize("alarm", list(EstateAlarm))
 def test_every_alarm_about_vms_names_what_it_is_about(alarm: EstateAlarm) -> None:
-    snapshot = WELL._replace(vm_summary=VmSummary(3, (), (), (Trouble("older words", "2", TWO, alarm.name),)))
+    snapshot = WELL._replace(
+        vm_summary=VmSummary(3, (), (), (Trouble("older words", "2", TWO, alarm.name),), should_run=3)
+    )
     if alarm is EstateAlarm.NOT_RECOVERED:  # what recovery waits for says more
         assert not found(snapshot, Kind.VMS)
     else:
@@ -356,7 +358,7 @@ def test_every_alarm_about_vms_names_what_it_is_about(alarm: EstateAlarm) -> Non
 
 
 def test_nobody_is_told_to_resume_a_node_that_only_lacks_quorum() -> None:
-    paused = VmSummary(3, (), (), (), (Paused(THREE, 2),))
+    paused = VmSummary(3, (), (), (), (Paused(THREE, 2),), should_run=3)
     here = ALONE._replace(quorate=False, vm_summary=paused)
     there = changed(THREE, role=Role.SUSPENDED, cause=Cause("not-quorate"))._replace(vm_summary=paused)
     for snapshot in (here, there):

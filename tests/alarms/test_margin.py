@@ -92,7 +92,7 @@ def test_a_node_is_fatal_exactly_if_its_forecast_leaves_something_down(name):
 
 @pytest.mark.parametrize(("fencing", "managed", "fatal"), [("none", 1, ALL), ("none", 0, ()), ("agent", 1, ())])
 def test_vms_need_fencing(fencing, managed, fatal):
-    snapshot = with_settings(fencing=fencing)._replace(vm_summary=VmSummary(managed, (), (), ()))
+    snapshot = with_settings(fencing=fencing)._replace(vm_summary=VmSummary(managed, (), (), (), should_run=managed))
     assert tuple(margin(snapshot).fatal) == fatal
     assert [one.code for one in alarms(snapshot, NOW)] == ["margin.no-fencing"] * bool(fatal)
 
@@ -166,7 +166,7 @@ def test_only_the_masters_fence_device_holds_up_a_failover(target, fatal):
 
 
 def test_a_vm_that_fits_nowhere_else_makes_its_node_fatal():
-    summary = VmSummary(1, (), (), (), stranded=(Stranded(THREE, "big"),))
+    summary = VmSummary(1, (), (), (), stranded=(Stranded(THREE, "big"),), should_run=1)
     snapshot = with_settings(fencing="agent")._replace(vm_summary=summary)
     assert tuple(margin(snapshot).fatal) == (THREE,)
     assert [one.code for one in alarms(snapshot, NOW)] == ["margin.vms"]

@@ -68,7 +68,9 @@ def unserved(snapshot: Snapshot, **how: object) -> Snapshot:
 
 ALL_SUSPENDED = unserved(changed(ONE, changed(TWO, changed(THREE, **SUSPENDED), **SUSPENDED), **SUSPENDED))
 NO_QUORUM = unserved(without(TWO, THREE), lease=None)
-WAITS = WELL._replace(vm_summary=VmSummary(3, (Wait(TWO, "confirm-dead: no fencing", None, "", by_hand=True),), (), ()))
+WAITS = WELL._replace(
+    vm_summary=VmSummary(3, (Wait(TWO, "confirm-dead: no fencing", None, "", by_hand=True),), (), (), should_run=3)
+)
 
 
 @pytest.mark.parametrize(
@@ -88,9 +90,9 @@ WAITS = WELL._replace(vm_summary=VmSummary(3, (Wait(TWO, "confirm-dead: no fenci
             id="one suspended",
         ),
         pytest.param(
-            changed(TWO, **SUSPENDED)._replace(vm_summary=VmSummary(3, (), (), (), (Paused(TWO, 2),))),
+            changed(TWO, **SUSPENDED)._replace(vm_summary=VmSummary(3, (), (), (), (Paused(TWO, 2),), should_run=3)),
             State.AT_RISK,
-            "n1 serves 10.0.0.100, but 2 VMs paused on n2, which is suspended",
+            "2 VMs paused on n2, which is suspended; n1 serves 10.0.0.100",
             id="VMs paused",
         ),
         pytest.param(

@@ -10,7 +10,7 @@ TWO = NodeId(2)
 
 
 def told(*notices: VmNotice, troubles: tuple[Trouble, ...] = ()) -> list[tuple[str, str, str]]:
-    snapshot = WELL._replace(vm_summary=VmSummary(3, (), (), troubles, notices=notices))
+    snapshot = WELL._replace(vm_summary=VmSummary(3, (), (), troubles, notices=notices, should_run=3))
     return [(one.code, one.text, one.todo.partition(";")[0]) for one in alarms(snapshot, 1000.0)]
 
 
@@ -23,5 +23,5 @@ def test_a_vm_that_cannot_be_started_is_one_alarm_with_the_reason_and_the_next_a
 
 def test_a_warning_names_the_vm_and_the_node() -> None:
     assert told(VmNotice("db", TWO, "it is paused")) == [
-        ("machines.warning", "db on n2: it is paused", "fix this on n2")
+        ("machines.warning", "db on n2: it is paused", "run coroctl vms on n2, which lists all its warnings in full")
     ]

@@ -20,7 +20,7 @@ from coroctl.decision.vms.facts import Facts, Leader, facts_of
 from coroctl.decision.vms.inventory import Inventory, Move
 from coroctl.decision.vms.types import REPORTS_MAX, Domain, ManagedVm, Position, Seen, VmStatus, Wait, WaitsFor
 from coroctl.model import NodeId
-from coroctl.sources.corolistener.client import Client
+from coroctl.sources.corolistener.client import Client, ProtocolError
 from tests.decision.build import ME, SETTINGS, THREE, TWO
 from tests.decision.build_estate import Holder, managed_vm
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 AT = Position(4, 7)
-A = ManagedVm("a", "u1", "<domain>a</domain>", TWO, seen=Seen.RUNNING, seen_on=TWO, memory_mib=512, priority=5)
+A = ManagedVm("a", "u1", "<domain>a</domain>", TWO, seen=Seen.RUNNING, seen_on=TWO, memory_mib=512)
 B = ManagedVm("b", "u2", "<domain>b</domain>", NodeId(0), seen=Seen.FAILED, seen_on=THREE, tried=(TWO, THREE))
 KNOWN = Inventory(
     AT, {"a": A, "b": B}, (Move(AT, "b", THREE, NodeId(0), "its start failed", 1_700_000_000),), 1_700_000_000
@@ -44,6 +44,7 @@ def daemon_with_vms(monkeypatch: pytest.MonkeyPatch) -> None:
     facts = facts_of(lease, 2000)._replace(members=frozenset({ME, TWO}))
     found = inventory_json(core.boot(core.Start(ME, KNOWN)), facts)
     monkeypatch.setattr("coroctl.sources.corolistener.client.Client.vms", lambda _: found)
+    monkeypatch.setattr(Client, "unmanaged_vms", lambda _: {"machines": [], "unknown": [], "omitted": 0})
     nodes = [{"nodeid": 2, "name": "beta"}, {"nodeid": 3, "name": None}]
     monkeypatch.setattr("coroctl.sources.corolistener.client.Client.snapshot", lambda _: {"nodes": nodes})
 
@@ -93,7 +94,8 @@ def test_vms_are_paused_though_no_master_records_it() -> None:
     for pause in pauses:
         node.feed(Done(pause.number))
     assert {one["seen"] for one in inventory_json(node.vm_state, node.facts())["machines"]} == {"paused"}
-    assert summary_json(node.vm_state, node.facts())["paused"] == [{"node": ME, "machines": len(vms)}]
+    first = ["vm0", "vm1", "vm10", "vm11", "vm12"]
+    assert summary_json(node.vm_state, node.facts())["paused"] == [{"node": ME, "machines": len(vms), "names": first}]
 
 
 def test_what_recovery_waits_for_comes_first(
@@ -166,3 +168,39 @@ def test_what_costs_time_for_each_vm_is_computed_only_when_something_changes() -
     assert summary_json(node.vm_state, node.facts(), cache)["can_lose"] is None
     node.feed(Hypervisor((Domain("a", managed_vm("a", ME).uuid, Seen.PAUSED),), 64_000))
     assert [one["seen"] for one in inventory_json(node.vm_state, node.facts(), cache)["machines"]] == ["paused"]
+
+
+def test_unmanaged_vms_are_a_note_beside_the_same_table(monkeypatch, capsys) -> None:
+    assert main(["vms"]) == 0
+    table, notes = capsys.readouterr()
+    assert notes == ""
+    test = {"name": "test\x1b", "node": 2, "uuid": "u9", "state": "off", "memory_mib": 64}
+    unmanaged = {"machines": [test], "unknown": [3], "omitted": 4}
+    monkeypatch.setattr(Client, "unmanaged_vms", lambda _: unmanaged)
+    assert main(["vms"]) == 0
+    out, notes = capsys.readouterr()
+    assert out == table
+    assert "\x1b" not in notes
+    assert notes.splitlines()[0].endswith("(off on beta) (and 4 more); run coroctl vm adopt NAME NODE")
+    assert notes.splitlines()[1] == "it is not known whether there are unmanaged VMs on node 3"
+    assert main(["vms", "--json"]) == 0
+    assert json.loads(capsys.readouterr().out)["unmanaged"] == unmanaged
+
+
+def test_an_older_daemon_is_not_taken_to_have_no_unmanaged_vms(monkeypatch, capsys) -> None:
+    def refuse(_client):
+        raise ProtocolError("unknown verb")
+
+    monkeypatch.setattr(Client, "unmanaged_vms", refuse)
+    assert main(["vms"]) == 0
+    assert capsys.readouterr().err == "corolistener does not report whether there are unmanaged VMs\n"
+    assert main(["vms", "--json"]) == 0
+    assert json.loads(capsys.readouterr().out)["unmanaged"] is None
+
+
+def test_a_vm_that_is_off_since_its_adoption_is_called_unprotected(capsys) -> None:
+    Client().vms()["machines"][0].update(wanted="off", seen="off")
+    assert main(["vms"]) == 0
+    out, notes = capsys.readouterr()
+    assert "off since adoption" in out.splitlines()[1]
+    assert notes == "not protected until started: a; run coroctl vm start NAME\n"

@@ -149,7 +149,7 @@ def test_corolistener_goes_and_comes() -> None:
 
 
 def with_vm_summary(*waits: Wait, failures: tuple[Failure, ...] = ()) -> Snapshot:
-    return WELL._replace(vm_summary=VmSummary(3, waits, failures, ()))
+    return WELL._replace(vm_summary=VmSummary(3, waits, failures, (), should_run=3))
 
 
 def test_a_nodes_machines_wait_and_are_recovered() -> None:

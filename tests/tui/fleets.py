@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from coroctl.analysis.vms import LastMove, VmList, VmView
-from coroctl.model import Failure, NodeId, VmSummary, Wait
+from coroctl.model import Failure, NodeId, Outage, VmSummary, Wait
 from tests.alarms.build import NOW, ONE, THREE, TWO
 
 FAILED = Failure(THREE, "fenced by its agent in 3.1 s", NOW - 60, 2)
 LOST = Wait(THREE, "confirm-dead: no fencing is configured", None, "", by_hand=True)
-VM_SUMMARY = VmSummary(7, (LOST,), (FAILED,), ())
+OUTAGES = (Outage("down", 2, ("queue", "wiki")), Outage("paused", 1, ("mail",)))
+VM_SUMMARY = VmSummary(7, (LOST,), (FAILED,), (), should_run=6, running=2, outages=OUTAGES)
 RECOVERED = LastMove(None, TWO, "recovered", NOW - 56)
 VM_LIST = VmList(
     (

@@ -9,14 +9,14 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import Final, NamedTuple
 
-from coroctl.analysis.alarms import pause
+from coroctl.analysis.alarms import pause, vms
 from coroctl.analysis.alarms.alarm import Alarm, Kind, nobody_serves, serves
 from coroctl.analysis.alarms.cluster import is_cut_off
 from coroctl.analysis.alarms.work import Progress, progress
 from coroctl.analysis.margin import can_lose
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.model import Manager, NodeId, Snapshot, named
-from coroctl.words import and_more
+from coroctl.words import and_more, plural
 
 OK, WARNING, CRITICAL, UNKNOWN = range(4)
 """The exit codes of ``check``, which also give the wall its colours."""
@@ -31,7 +31,7 @@ class State(Enum):
     AT_RISK = "AT RISK"
     """The cluster works, but something is broken, or the next failure stops it."""
     DOWN = "DOWN"
-    """No reachable node serves, or no other node reaches the one that does; or a resource of a manager is down."""
+    """No reachable node serves, or no other node reaches the one that does; or a VM or a resource is down."""
     NO_QUORUM = "NO QUORUM"
     """As DOWN, in a cluster without corolistener."""
     UNKNOWN = "UNKNOWN"
@@ -67,6 +67,10 @@ class ClusterVerdict(NamedTuple):
     """Whether it is too early to show `next` to a person."""
     is_cut_off: bool = False
     """Whether nodes that are out of reach may be serving. `state` stays DOWN, on which monitoring relies."""
+    vms: str = ""
+    """The VMs that should run, and are not known to; empty if there are none."""
+    only_vms_are_down: bool = False
+    """Whether `state` is DOWN although the master serves."""
 
     def __str__(self) -> str:
         return ", ".join(filter(None, (self.word, self.reason)))
@@ -80,7 +84,12 @@ class ClusterVerdict(NamedTuple):
 
     @property
     def reason(self) -> str:
-        """`fact` and `trouble` in one sentence."""
+        """`vms`, `fact` and `trouble` in one sentence."""
+        if self.vms and (self.only_vms_are_down or self.state in _WORKS):
+            return "; ".join(filter(None, (self.vms, str(self.work or ""), self.trouble, self.fact)))
+        return "; ".join(filter(None, (self.vms, self._about_the_master())))
+
+    def _about_the_master(self) -> str:
         if self.work is not None:
             return "; ".join(filter(None, (str(self.work), self.fact, self.trouble)))
         contrast = "; " if " but " in self.trouble else ", but "
@@ -106,6 +115,41 @@ _SCREENS: Final = {
 
 def judge(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
     """Return the verdict. `alarms`: those of the snapshot, the worst first."""
+    not_running = [alarm for alarm in alarms if alarm.code in vms.NOT_RUNNING]
+    verdict = _without_vms(snapshot, [alarm for alarm in alarms if alarm.code not in vms.NOT_RUNNING])
+    if not not_running:
+        return verdict
+    _, advised = foremost(alarms)
+    verdict = verdict._replace(
+        vms="; ".join(alarm.text for alarm in not_running),
+        next=next_step(advised),
+        can_wait=advised.is_early,
+        work=verdict.work if verdict.work and verdict.work.switches else None,
+    )
+    if verdict.state not in _WORKS:
+        return verdict
+    # The VMs of a lost node are down for their users once its recovery is stuck, even if nothing proves it.
+    if any(alarm.code == vms.DOWN or alarm.kind is Kind.RECOVERY for alarm in alarms):
+        return verdict._replace(state=State.DOWN, only_vms_are_down=True)
+    return verdict._replace(state=State.AT_RISK)
+
+
+def foremost(alarms: Sequence[Alarm]) -> tuple[Alarm, Alarm]:
+    """Return the alarm for a single line, and the one whose advice comes first. There must be an alarm.
+
+    VMs that are not running go before their causes, which have the better advice, and before other alarms of the same
+    severity, except for an outage of the whole cluster.
+    """
+    worst = alarms[0]
+    not_running = next((alarm for alarm in alarms if alarm.code in vms.NOT_RUNNING), None)
+    if not_running is None or worst.impact is Impact.OUTAGE:
+        return worst, worst
+    if worst.kind in (Kind.RECOVERY, Kind.VMS):
+        return not_running, worst
+    return (not_running, not_running) if not_running.severity is worst.severity else (worst, worst)
+
+
+def _without_vms(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
     verdict = _without_work(snapshot, alarms)._replace(can_wait=bool(alarms) and alarms[0].is_early)
     verdict = verdict._replace(is_cut_off=is_cut_off(snapshot))
     work = progress(snapshot, is_green=verdict.state is State.SERVING)
@@ -155,7 +199,7 @@ def _fact(snapshot: Snapshot) -> tuple[State, str]:
     """Return whether the cluster works, without regard to alarms, and the same in words."""
     mastership = snapshot.mastership
     if snapshot.master is not None:
-        return State.SERVING, serves(named(snapshot, snapshot.master), mastership)
+        return State.SERVING, master_and_load(snapshot, named(snapshot, snapshot.master))
     if mastership is not None or any(node.role for node in snapshot.nodes):
         return State.DOWN, nobody_serves(snapshot)
     if snapshot.quorate is None:
@@ -164,6 +208,15 @@ def _fact(snapshot: Snapshot) -> tuple[State, str]:
         return State.NO_QUORUM, ""
     votes = snapshot.quorum
     return State.QUORATE, f"{votes.present} of {votes.expected} votes present" if votes else "the cluster has quorum"
+
+
+def master_and_load(snapshot: Snapshot, master: str) -> str:
+    """Return who serves. A cluster that has nothing but VMs is described by those."""
+    summary = snapshot.vm_summary
+    fact = serves(master, snapshot.mastership)
+    if not snapshot.has_only_vms or summary is None or summary.should_run is None:
+        return fact
+    return f"{fact}, {summary.running} of {plural(summary.managed, 'VM')} running"
 
 
 def spare_nodes(snapshot: Snapshot, alarms: Sequence[Alarm]) -> int | None:

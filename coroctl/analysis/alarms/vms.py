@@ -1,17 +1,25 @@
-"""Find alarms about VMs: what recovery waits for, and what corolistener could not do. Pure."""
+"""Find alarms about VMs: which are not running, what recovery waits for, and what corolistener could not do. Pure."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.alarms.corolistener import lacks_quorum
 from coroctl.catalogue.alarms import reported_fields, reported_row
+from coroctl.words import agreeing, and_more, plural
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
-    from coroctl.model import Snapshot
+    from coroctl.model import Snapshot, VmSummary
+
+DOWN: Final = "machines.down"
+NOT_RUNNING: Final = (DOWN, "machines.paused", "machines.unknown")
+"""The codes of the alarms about VMs that should run, and are not known to."""
+_KEYS: Final = {"down": DOWN, "paused": "machines.paused/other"}
+_FEW_CELLS: Final = 20
+"""The room for names in a headline."""
 
 
 def about_vms(snapshot: Snapshot, now: float) -> Iterator[Finding]:
@@ -24,10 +32,12 @@ def about_vms(snapshot: Snapshot, now: float) -> Iterator[Finding]:
         key = "recovery/operator" if wait.by_hand else "recovery/failed" if has_failed else "recovery"
         left = round(wait.until - now) if wait.until is not None and wait.until > now + 1 else None
         yield found(key, wait.node, waits_for=wait.waits_for, why=wait.why, left=left)
-    for nodeid, count in summary.paused:
+    yield from _outages(summary)
+    for nodeid, count, names in summary.paused:
         node = snapshot.node(nodeid)
         no_quorum = not snapshot.quorate or (node is not None and lacks_quorum(node))
-        yield found("machines.paused/no-quorum" if no_quorum else "machines.paused", nodeid, count=count)
+        key = "machines.paused/no-quorum" if no_quorum else "machines.paused"
+        yield found(key, nodeid, count=count, vms=_named(names, count))
     for notice in summary.notices:
         key, about = ("machines.not-placed/retry", None) if notice.unplaced else ("machines.warning", notice.node)
         yield found(key, about, vm=notice.machine, why=notice.text, attempt=next_attempt(notice.retry_s, now))
@@ -38,6 +48,23 @@ def about_vms(snapshot: Snapshot, now: float) -> Iterator[Finding]:
             yield found("machines", trouble.node, detail=trouble.text, which=trouble.code.lower().replace("_", "-"))
         elif trouble.code != "NOT_RECOVERED" and (trouble.code, trouble.about) not in said:
             yield found(row.key, trouble.node, **reported_fields(trouble.about))
+
+
+def _outages(summary: VmSummary) -> Iterator[Finding]:
+    if summary.should_run is None:
+        if summary.managed:
+            yield found("machines.unreported")
+        return
+    for state, count, names in summary.outages:
+        share = f"{count} of {plural(summary.should_run, 'VM')} {agreeing(count, 'is', 'are')}"
+        fitting = max((end for end in range(len(names) + 1) if len(", ".join(names[:end])) <= _FEW_CELLS), default=0)
+        few = _named(names[:fitting], count) or "see coroctl vms"
+        yield found(_KEYS.get(state, "machines.unknown"), share=share, vms=_named(names, count), few=few)
+
+
+def _named(names: Sequence[str], count: int) -> str:
+    """Return the names of the first of `count` VMs, and how many more there are; empty without any name."""
+    return ", ".join(names) + and_more(count - len(names)) if names else ""
 
 
 def next_attempt(retry_s: float | None, now: float) -> str:

@@ -232,7 +232,8 @@ VM_ROWS = (
     Row("machines.command", CRITICAL, "a libvirt command failed[: {detail}]",
         "coroctl events shows the command and the error; compare with virsh list --all on that node"),
     Row("machines.not-placed", CRITICAL, "no node could start a VM[: {detail}]",
-        "coroctl vms shows why, and when it is retried; coroctl vm move NAME NODE tries at once", on=ANY_NODE),
+        "coroctl vms shows why, and when it is retried; to repair its definition, run coroctl vm stop NAME, edit it"
+        " with virsh, and run coroctl vm start NAME", on=ANY_NODE),
     Row("machines.not-stored", DEGRADED, "the inventory lacks the changed definition of a VM[: {detail}]",
         "upgrade corolistener on the master, or store it now with coroctl vm adopt NAME NODE"),
     Row("machines.not-recovered", CRITICAL, "the VMs of an offline node are not recovered yet[: {nodes:nodes}]",

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms import Alarm, Kind, State, all_alarms, explained, folded, judge
 from coroctl.analysis.alarms.verdict import CRITICAL, OK, UNKNOWN, WARNING, code_of
+from coroctl.analysis.alarms.vms import NOT_RUNNING
 from coroctl.analysis.margin import can_lose
 from coroctl.cli import target
 from coroctl.errors import CoroctlError
@@ -148,7 +149,8 @@ def _said(snapshot: Snapshot, every: Sequence[Alarm]) -> str:
     first = verdict.reason if verdict.state is State.UNKNOWN and verdict.reason else str(verdict)
     # Writes wait for an operator's decision, so the line that wakes the operator has the command.
     commands = (alarm.todo for alarm in found if alarm.action == "accept-single-copy")
-    return "; ".join((first, *(alarm.text for alarm in found[1:]), *commands))
+    others = [alarm.text for alarm in found if alarm.code not in NOT_RUNNING]
+    return "; ".join((first, *others[1:], *commands))
 
 
 def _text(text: str) -> str:

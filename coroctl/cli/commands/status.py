@@ -12,7 +12,7 @@ from coroctl.analysis.alarms import to_json as alarms_to_json
 from coroctl.analysis.alarms.cluster import described
 from coroctl.analysis.alarms.link_states import link_states
 from coroctl.analysis.alarms.pairs import lost_peers
-from coroctl.analysis.alarms.verdict import spare_nodes
+from coroctl.analysis.alarms.verdict import foremost, spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
 from coroctl.analysis.margin import some_can_fail
 from coroctl.analysis.service_errors import ServiceError, error_of
@@ -114,7 +114,7 @@ def lines(snapshot: Snapshot, *, verbose: bool = True, errors: tuple[ServiceErro
     subsystems = snapshot.manager.subsystems if snapshot.manager else ()
     error = next(filter(None, (error_of(alarm, errors) for alarm in found)), None)
     first = [
-        ("next", plain(verdict.next.text) if verdict.next and not found[0].is_early else ""),
+        ("next", plain(verdict.next.text) if verdict.next and not foremost(found)[1].is_early else ""),
         *_service(snapshot, error),
     ]
     facts = [

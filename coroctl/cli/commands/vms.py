@@ -4,27 +4,33 @@ from __future__ import annotations
 
 import argparse
 import json
+import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
+from coroctl import typed_json
 from coroctl.analysis.alarms.vms import next_attempt
-from coroctl.analysis.vms import VmView
+from coroctl.analysis.vms import DORMANT, VmView
 from coroctl.cli import target
 from coroctl.cli.text import table
+from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
+from coroctl.model.vms import Unmanaged
 from coroctl.sources.corolistener.client import Client, Json
-from coroctl.typed_json import read
-from coroctl.words import plain
+from coroctl.sources.corolistener.vms import unmanaged_vms
+from coroctl.words import and_more, listed, plain
 
 OVER_SSH = True
 _HEADER = ("NAME", "NODE", "STATE", "WANTED", "MEMORY", "LAST MOVE")
+NAMED = 10
+"""The most parts of a list of VMs in a note."""
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--json",
         action="store_true",
-        help="machines, recovery, notices and inventory (see coroctl help sockets)",
+        help="machines, recovery, notices, inventory and unmanaged (see coroctl help sockets)",
     )
 
 
@@ -37,21 +43,44 @@ def run(args: argparse.Namespace) -> int:
     notices = found.get("notices", [])
     if args.json:
         inventory = {key: found[key] for key in ("inventory", "live_migration") if key in found}
-        print(
-            json.dumps({"machines": found["machines"], "recovery": found["recovery"], "notices": notices} | inventory)
-        )
+        managed = {"machines": found["machines"], "recovery": found["recovery"], "notices": notices}
+        print(json.dumps(managed | inventory | {"unmanaged": typed_json.plain(_unmanaged(client))}))
         return 0
     names = {row["nodeid"]: plain(row["name"] or "") for row in client.snapshot()["nodes"]}
 
     def name(node: NodeId) -> str:
         return names.get(node) or f"node {node}"
 
-    vms, now = read(tuple[VmView, ...], found["machines"]), time.time()
+    vms, now = typed_json.read(tuple[VmView, ...], found["machines"]), time.time()
     lines = [_wait(one, name(one["node"]), now) for one in found["recovery"]]
     lines += table(_HEADER, [_row(one, name) for one in vms], right=(4,)) if vms else ["no VMs are managed"]
     lines += [plain(f"{one.name} was not moved: {one.stayed}") for one in vms if one.stayed]
-    print("\n".join([*lines, *(_notice(one, name(one["node"]), now) for one in notices)]))
+    print("\n".join([*lines, *(_notice(one, name(one["node"]), now) for one in notices)]), flush=True)
+    for note in _unprotected(vms, _unmanaged(client), name):
+        print(plain(note), file=sys.stderr)  # Scripts read the table.
     return 0
+
+
+def _unmanaged(client: Client) -> Unmanaged | None:
+    try:
+        return unmanaged_vms(client)
+    except CoroctlError:
+        return None
+
+
+def _unprotected(vms: tuple[VmView, ...], unmanaged: Unmanaged | None, name: Callable[[NodeId], str]) -> Iterator[str]:
+    """Yield notes about the VMs that no node would recover."""
+    if dormant := [vm.name for vm in vms if vm.shown_state == DORMANT]:
+        yield f"not protected until started: {listed(dormant, NAMED)}; run coroctl vm start NAME"
+    if unmanaged is None:
+        yield "corolistener does not report whether there are unmanaged VMs"
+        return
+    if unmanaged.vms:
+        first = ", ".join(f"{vm.name} ({vm.state} on {name(vm.node)})" for vm in unmanaged.vms[:NAMED])
+        more = and_more(len(unmanaged.vms[NAMED:]) + unmanaged.omitted)
+        yield f"not managed: {first}{more}; run coroctl vm adopt NAME NODE"
+    if unmanaged.unknown:
+        yield f"it is not known whether there are unmanaged VMs on {listed(map(name, unmanaged.unknown))}"
 
 
 def _notice(one: Json, node: str, now: float) -> str:
@@ -70,5 +99,5 @@ def _wait(one: Json, node: str, now: float) -> str:
 def _row(one: VmView, name: Callable[[NodeId], str]) -> tuple[str, ...]:
     node = " > ".join(name(node) for node in (one.node, one.moving_to) if node) or "-"
     failed = f", failed on {' '.join(map(name, sorted(one.failed_on)))}" if one.failed_on else ""
-    moved = one.last_move.described(name) if one.last_move else "-"
-    return tuple(map(plain, (one.name, node, one.state + failed, one.wanted, one.memory, moved)))
+    moved = one.described_move(name) or "-"
+    return tuple(map(plain, (one.name, node, one.shown_state + failed, one.wanted, one.memory, moved)))

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.analysis.alarms import Alarm, folded, judge
 from coroctl.analysis.alarms.verdict import CRITICAL, ClusterVerdict, code_of
+from coroctl.analysis.alarms.vms import NOT_RUNNING
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -25,6 +26,8 @@ class _Situation(NamedTuple):
     """A standing warning must not hide a critical alarm, although both can be AT RISK."""
     is_all_clear: bool
     """The last message must not be one about work or a warning that is long over."""
+    vms: frozenset[str]
+    """The codes of the alarms about VMs that are not running, which another fault must not hide."""
 
 
 class Verdicts:
@@ -40,7 +43,8 @@ class Verdicts:
         """Return the verdict if a message about it is due. Each call is one look."""
         verdict = judge(snapshot, folded(alarms))
         is_all_clear = verdict.work is None and not alarms
-        situation = _Situation(verdict.word, snapshot.master, code_of(alarms) == CRITICAL, is_all_clear)
+        vms = frozenset(alarm.code for alarm in alarms if alarm.code in NOT_RUNNING)
+        situation = _Situation(verdict.word, snapshot.master, code_of(alarms) == CRITICAL, is_all_clear, vms)
         self._steady_looks = self._steady_looks + 1 if situation == self._last else 1
         self._last = situation
         is_steady = self._steady_looks >= STEADY_LOOKS

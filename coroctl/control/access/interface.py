@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import Node, NodeId, Snapshot
+    from coroctl.model.vms import Unmanaged
     from coroctl.sources.config.values import LoadedFile, Reading
     from coroctl.sources.host.types import Host
     from coroctl.typed_json import Json
@@ -76,6 +77,9 @@ class ClusterAccess(Feed, Changes, Protocol):
 
     def vm_list(self) -> VmList:
         """Return the managed VMs."""
+
+    def unmanaged_vms(self) -> Unmanaged:
+        """Return the VMs that the hosts' libvirt has, and that are not managed. This asks every host."""
 
     def forecast(self, snapshot: Snapshot, questions: Sequence[Question]) -> list[Forecast]:
         """Return a forecast for each question. What cannot be known is in the result."""

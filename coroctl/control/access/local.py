@@ -13,7 +13,7 @@ from coroctl.control.change import ChangeClient
 from coroctl.errors import CoroctlError
 from coroctl.model import label
 from coroctl.sources.corolistener.client import Client, Denied
-from coroctl.sources.corolistener.vms import vm_list
+from coroctl.sources.corolistener.vms import unmanaged_vms, vm_list
 from coroctl.sources.live import Watch
 from coroctl.sources.query import CONF, node_list
 
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from coroctl.analysis.history.values import Story
     from coroctl.analysis.vms import VmList
     from coroctl.model import Node, NodeId, Snapshot
+    from coroctl.model.vms import Unmanaged
     from coroctl.sources.config.values import LoadedFile, Reading
     from coroctl.sources.host.types import Host
     from coroctl.typed_json import Json
@@ -45,6 +46,9 @@ class LocalCluster(Watch):
 
     def vm_list(self) -> VmList:
         return vm_list(self._client)
+
+    def unmanaged_vms(self) -> Unmanaged:
+        return unmanaged_vms(self._client)
 
     def claim(self, bid: Json) -> Json:
         return self._client.claim(bid)

@@ -14,6 +14,7 @@ from coroctl.catalogue import hosts
 from coroctl.control.access.interface import Log, whose_log
 from coroctl.errors import CoroctlError
 from coroctl.model import Cause, label
+from coroctl.model.vms import Unmanaged
 from coroctl.sources.config.values import LoadedFile, Reading
 from coroctl.sources.remote.feed import RemoteFeed
 from coroctl.sources.remote.transport.route import THIS_HOST, ssh_command
@@ -93,6 +94,15 @@ class RemoteCluster(RemoteFeed):
         host = self.main_host()
         answer = json_of(host, ["vms", "--json"])
         return checked(answer if "inventory" in answer else answer | json_of(host, ["inventory", "status", "--json"]))
+
+    def unmanaged_vms(self) -> Unmanaged:
+        from coroctl.sources.remote.node_command import json_of
+        from coroctl.typed_json import read
+
+        found = json_of(self.main_host(), ["vms", "--json"]).get("unmanaged")
+        if found is None:
+            raise CoroctlError("corolistener does not report them")
+        return read(Unmanaged, found)
 
     def with_unusual(self, story: Story, incident: Incident) -> Incident:
         from coroctl.sources.history import nearby, over_ssh

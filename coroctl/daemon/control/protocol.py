@@ -51,6 +51,7 @@ class Verb(Enum):
     HOST = "host"
     CONF = "conf"
     VMS = "machines"
+    UNMANAGED = "unmanaged"
     PREFLIGHT = "preflight"
     CLAIM = "claim"
     """With a run, only control.sock takes it."""

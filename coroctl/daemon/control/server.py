@@ -57,6 +57,10 @@ class Groups(NamedTuple):
 GROUPS = Groups()
 
 
+async def _no_hypervisor() -> dict[str, Any]:
+    raise CoroctlError("this corolistener does not know the VMs")
+
+
 class Sockets:
     def __init__(
         self,
@@ -69,9 +73,11 @@ class Sockets:
         limits: Limits = LIMITS,
         vms: Callable[[], dict[str, Any]] = dict,
         pace: Pace | None = None,
+        unmanaged_vms: Callable[[], Awaitable[dict[str, Any]]] = _no_hypervisor,
     ) -> None:
         self.pace = pace or Pace()
         self._vms = Rendered(vms, self.pace)
+        self._unmanaged_vms = unmanaged_vms
         self.limits = limits
         self.usage = Usage(limits)
         self.missing_groups: list[str] = []
@@ -213,6 +219,8 @@ class Sockets:
                 self._answer(connection, call, lambda: self._conf(connection, node))
             case Verb.VMS:
                 connection.send(protocol.answer_with(call.id, self._vms.latest()))
+            case Verb.UNMANAGED:
+                self._answer(connection, call, self._unmanaged_vms)
             case Verb.PREFLIGHT:
                 edit, seen = protocol.plan_of(call)
                 self._receive(connection, call, edit.verb)

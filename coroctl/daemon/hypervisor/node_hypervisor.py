@@ -161,6 +161,11 @@ class NodeHypervisor:
         """Return why this node could not start a VM; nothing if it has no hypervisor."""
         return (await self._watch.lacks({name: text})).get(name, ()) if self._driver.is_connected() else ()
 
+    def memory_mib(self) -> dict[str, int]:
+        """Return the memory of each VM here, by libvirt's name."""
+        shown = self._last.domains if isinstance(self._last, DomainList) else ()
+        return {vm.name: vm.memory_mib for vm in shown}
+
     def manages(self, names: frozenset[str]) -> None:
         """Set the VMs that this node owns: nothing but corolistener may start them."""
         self._managed = names

@@ -12,13 +12,15 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.daemon.clock import WakeTimer, now_us
-from coroctl.daemon.inventory import copy_search, json_rows
+from coroctl.daemon.inventory import copy_search, json_rows, unmanaged_search
 from coroctl.daemon.peers.encryption import DATA_MAX
 from coroctl.daemon.preflight.inputs import Known, Lookup
-from coroctl.daemon.status.vms import Cache, inventory_json, summary_json
+from coroctl.daemon.status import unmanaged_vms
+from coroctl.daemon.status.vms import Cache, absences, inventory_json, summary_json
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events as lease
 from coroctl.decision.config import closed_ports
+from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import actions, core, events
 from coroctl.decision.vms.facts import concerned, differs, facts_of
 from coroctl.decision.vms.master.other_copies import nodes_to_ask, state_of
@@ -28,6 +30,8 @@ from coroctl.decision.vms.replication import serve
 from coroctl.decision.vms.types import Domain, Seen
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
+from coroctl.model.vms import Unmanaged, UnmanagedVm
+from coroctl.typed_json import plain
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -74,6 +78,7 @@ class VmCoreLoop:
         self._timer = WakeTimer(self._loop, lambda: self.post_event(events.Tick()))
         self._reaching = False
         self._shown: Cache = {}
+        self._unmanaged = unmanaged_search.UnmanagedSearch(adapters.peers)
         self._tasks = Tasks()
         self._steps: dict[int, asyncio.Future[None]] = {}
         self._numbers = count(1)
@@ -128,6 +133,7 @@ class VmCoreLoop:
         self.state, asked = core.step(self.state, given)
         if self.state.replica.inventory.vms is not vms:
             self._adapters.hypervisor.knows(self.state.replica.inventory.vms)
+        absences(self.state, given.facts, self._shown, now / SECOND)  # They begin whether or not a client is looking.
         for action in asked:
             self._perform(action)
 
@@ -149,7 +155,33 @@ class VmCoreLoop:
     def summary_json(self) -> dict[str, Any] | None:
         """Return the part for the snapshot; None if no node has anything to do with VMs."""
         known = self.known() if self.concerned() else None
-        return None if known is None else summary_json(*known, self._shown)
+        return None if known is None else summary_json(*known, self._shown, now_us() / SECOND)
+
+    async def unmanaged_json(self) -> dict[str, Any]:
+        """Return the unmanaged VMs of all hosts, within a few seconds. Raises CoroctlError before `begin`."""
+        known = self.known()
+        if known is None:
+            raise CoroctlError("corolistener is starting")
+        hosts = [member.node for member in known.facts.members_in_file if not member.witness]
+        heard = [node for node in hosts if node in known.facts.nodes and known.facts.nodes[node].heard]
+        answers = dict.fromkeys(hosts) | await self._unmanaged.ask(heard)
+        if self._node in hosts:
+            answers[self._node] = self._unmanaged_here()
+        found: dict[str, Any] = plain(
+            unmanaged_vms.of_cluster(answers, (self.state or known.vm_state).replica.inventory)
+        )
+        return found
+
+    def _unmanaged_here(self) -> Unmanaged | None:
+        """Return None if libvirt may have VMs, and cannot be asked."""
+        if self.state is None or self.state.local.domains is None:
+            return None if copy_search.libvirt_has_run() else Unmanaged(())
+        memory_mib = self._adapters.hypervisor.memory_mib()
+        vms = (
+            UnmanagedVm(name, self._node, domain.uuid, domain.seen.value, memory_mib.get(name, 0))
+            for name, domain in self.state.local.domains.items()
+        )
+        return unmanaged_vms.of_host(vms, self.state.replica.inventory)
 
     async def find(self, node: NodeId, name: str) -> Lookup:
         """Look for a VM on a node's hypervisor, within LOOK_S, since an operator waits. Never raises."""
@@ -235,13 +267,15 @@ class VmCoreLoop:
         """Answer another node that asks for missing operations, or for a VM of this node's hypervisor.
 
         libvirt allows no slash in a name. ``2/web`` asks for this node's warnings about the VM ``web`` of node 2,
-        and ``uuid/UUID`` for the state of the VM with that UUID.
+        ``uuid/UUID`` for the state of the VM with that UUID, and ``unmanaged/`` for the VMs that are not managed.
         """
         node, slash, name = question.vm.partition("/")
         if slash and node.isdecimal():
             data = json_rows.packed_texts(await self._warnings(NodeId(int(node)), name))
         elif question.vm.startswith(copy_search.BY_UUID):
             data = json_rows.packed_state(self._state_here(name))
+        elif question.vm == unmanaged_search.QUESTION:
+            data = unmanaged_search.packed(self._unmanaged_here())
         elif self.state is None or question.position is None:
             data = json_rows.packed_domain(await self._read(question.vm))
         else:

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from coroctl.catalogue import reasons
 from coroctl.catalogue.alarms import reported
-from coroctl.daemon.status import vm_room
+from coroctl.daemon.status import vm_outages, vm_room
 from coroctl.daemon.status.vm_homes import homes
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import Alarm
 from coroctl.decision.vms.hosts import lacks
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
 from coroctl.decision.vms.node import reports
-from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen
+from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen, Stop, Wanted
+from coroctl.typed_json import plain
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -81,8 +81,16 @@ def inventory_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) 
     }
 
 
-def summary_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) -> dict[str, Any]:
-    """Return the part for a snapshot of the cluster: small, however many VMs there are."""
+def summary_json(vm_state: VmState, facts: Facts, cache: Cache | None = None, now_s: float = 0) -> dict[str, Any]:
+    """Return the part for a snapshot of the cluster: small, however many VMs there are. `now_s`: as for `absences`."""
+    should_run, absent = absences(vm_state, facts, cache, now_s)
+    suspended = _suspended(vm_state, facts)
+    vms = vm_state.replica.inventory.vms
+    unexplained = {
+        name: absence
+        for name, absence in absent.items()
+        if absence.state != "paused" or vms[name].node not in suspended
+    }
     return {
         "managed": len(vm_state.replica.inventory.vms),
         "position": str(vm_state.replica.inventory.position),
@@ -91,14 +99,38 @@ def summary_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) ->
         "paused": paused(vm_state, facts, cache),
         "notices": notices(vm_state, facts, cache, NOTICES_MAX),
         "alarms": alarms(vm_state),
+        "should_run": should_run,
+        "running": should_run - len(absent),
+        "outages": plain(vm_outages.outages(unexplained, now_s)),
         **room(vm_state, facts, cache),
     }
 
 
+def absences(
+    vm_state: VmState, facts: Facts, cache: Cache | None, now_s: float
+) -> tuple[int, dict[str, vm_outages.Absence]]:
+    """Return how many VMs should run, and those of them that do not.
+
+    The cache keeps since when, so call this after each change, with the time of a monotonic clock.
+    """
+    _, before = cache["absences"][1] if cache and "absences" in cache else (0, {})
+
+    def find() -> tuple[int, dict[str, vm_outages.Absence]]:
+        vms = vm_state.replica.inventory.vms.values()
+        wanted = [(vm, seen(vm, vm_state, facts)) for vm in vms if vm.wanted is Wanted.RUNNING]
+        return len(wanted), vm_outages.absences(wanted, facts, before, now_s)
+
+    return _kept(cache, "absences", (*_seen_basis(vm_state, facts), facts.quorate), find)
+
+
+def _suspended(vm_state: VmState, facts: Facts) -> set[NodeId]:
+    others = {node for node, fact in facts.nodes.items() if fact.suspended}
+    return others | {vm_state.instance.node} if facts.suspended else others
+
+
 def room(vm_state: VmState, facts: Facts, cache: Cache | None) -> dict[str, Any]:
     """Return what the next failure would mean for the running VMs."""
-    out = {node for node, fact in facts.nodes.items() if fact.suspended}
-    out |= {vm_state.instance.node} if facts.suspended else set()
+    out = _suspended(vm_state, facts)
     said = {node: _status(vm_state, facts, node) for node in facts.members - out if not facts.is_closed(node)}
     free = {node: one.free_mib for node, one in said.items() if one is not None and one.free_mib >= 0}
     inventory = vm_state.replica.inventory
@@ -133,13 +165,20 @@ def lacking_nodes(vm_state: VmState, facts: Facts, cache: Cache | None) -> dict[
 
 
 def paused(vm_state: VmState, facts: Facts, cache: Cache | None) -> list[dict[str, Any]]:
-    """Return the suspended nodes on which VMs are paused, and how many."""
-    suspended = {node for node, fact in facts.nodes.items() if fact.suspended}
-    suspended |= {vm_state.instance.node} if facts.suspended else set()
-    vms = vm_state.replica.inventory.vms.values() if suspended else ()
-    nodes = (vm.seen_on for vm in vms if vm.seen_on in suspended and seen(vm, vm_state, facts) is Seen.PAUSED)
-    found = _kept(cache, "paused", (*_seen_basis(vm_state, facts), suspended), lambda: Counter(nodes))
-    return [{"node": node, "machines": count} for node, count in sorted(found.items())]
+    """Return the suspended nodes on which VMs are paused, how many, and the first names."""
+    suspended = _suspended(vm_state, facts)
+
+    def rows() -> list[dict[str, Any]]:
+        by_node: dict[NodeId, list[str]] = {}
+        for vm in vm_state.replica.inventory.vms.values() if suspended else ():
+            if vm.seen_on in suspended and seen(vm, vm_state, facts) is Seen.PAUSED:
+                by_node.setdefault(vm.seen_on, []).append(vm.name)
+        return [
+            {"node": node, "machines": len(names), "names": sorted(names)[: vm_outages.NAMED]}
+            for node, names in sorted(by_node.items())
+        ]
+
+    return _kept(cache, "paused", (*_seen_basis(vm_state, facts), suspended), rows)
 
 
 def notices(
@@ -256,5 +295,6 @@ def row(vm: ManagedVm, move: Move | None, vm_state: VmState, facts: Facts) -> di
         "failed_on": sorted(vm.tried),
         "last_move": moved,
         "stopping": vm.is_stopping,
+        "stopped_by_request": vm.wanted is Wanted.OFF and vm.stop is not Stop.NONE,
         "stopped_with_all": vm.is_stopped_with_all,
     }

@@ -130,6 +130,10 @@ class Client:
         """Return the managed VMs and the state of the inventory (docs/reference/sockets.md)."""
         return self._once(STATUS, {"verb": "machines"}, timeout_s)
 
+    def unmanaged_vms(self, timeout_s: float = HOST_S) -> Json:
+        """Return the VMs that the hosts' libvirt has, and that are not managed (docs/reference/json.md)."""
+        return self._once(STATUS, {"verb": "unmanaged"}, timeout_s)
+
     def preflight(self, verb: str, node: int, more: Json | None = None, timeout_s: float = PREFLIGHT_S) -> Json:
         """Return what a change would do (docs/reference/sockets.md); `more` has the arguments of the verb."""
         return self._once(STATUS, {"verb": "preflight", "change": verb, "node": node, **(more or {})}, timeout_s)

@@ -1,10 +1,11 @@
-"""Get the list of managed VMs from this node's corolistener. Blocks; call it on a thread."""
+"""Get the managed and the unmanaged VMs from this node's corolistener. Blocks; call it on a thread."""
 
 from __future__ import annotations
 
 from coroctl.analysis.vms import VmList, VmView
 from coroctl.decision.vms.types import LACKS
 from coroctl.model import VmNotice
+from coroctl.model.vms import Unmanaged
 from coroctl.sources.corolistener.client import Client, Json, ProtocolError
 from coroctl.typed_json import read
 
@@ -12,6 +13,11 @@ from coroctl.typed_json import read
 def vm_list(client: Client) -> VmList:
     """Return the VMs as they are now. Raises CoroctlError with the reason if they are not known."""
     return checked(client.vms())
+
+
+def unmanaged_vms(client: Client) -> Unmanaged:
+    """Return the unmanaged VMs of all hosts. Raises CoroctlError if the daemon does not say, as before 0.3.0."""
+    return read(Unmanaged, client.unmanaged_vms())
 
 
 def checked(answer: Json) -> VmList:

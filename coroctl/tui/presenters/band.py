@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms import State
 from coroctl.analysis.alarms.advice import is_proxmox
-from coroctl.analysis.alarms.alarm import Finding, nobody_serves, serves
+from coroctl.analysis.alarms.alarm import Finding, nobody_serves
 from coroctl.analysis.alarms.cluster import is_cut_off, votes_needed
 from coroctl.analysis.alarms.pairs import lost_peers
-from coroctl.analysis.alarms.verdict import CRITICAL, code_of, spare_nodes
+from coroctl.analysis.alarms.verdict import CRITICAL, code_of, foremost, master_and_load, spare_nodes
 from coroctl.analysis.margin import some_can_fail
 from coroctl.analysis.service_errors import error_of
 from coroctl.analysis.workloads import tally, workloads
@@ -58,7 +58,7 @@ def headline(view: View | None, place: str = "", key: str = "", *, at_stake: boo
     is_stale = view.age > FRESH_S
     spare = _spare(view)
     gauge = votes(snapshot, None if spare and at_stake else spare)
-    advised = view.alarms[0] if view.alarms and not verdict.can_wait else None
+    advised = foremost(view.alarms)[1] if view.alarms and not verdict.can_wait else None
     error = error_of(advised, view.service_errors) if advised else None
     return Headline(
         word=verdict.work.word if verdict.work else verdict.word,
@@ -87,7 +87,7 @@ def shown_alarm(view: View) -> Alarm | None:
     """Return the alarm that the band shows, so that no list repeats it."""
     if not view.alarms:
         return None
-    worst = view.alarms[0]
+    worst, _ = foremost(view.alarms)
     work = view.verdict.work
     is_behind_work = work is not None and view.verdict.can_wait and (work.switches or _cause(worst).node != work.node)
     return None if is_behind_work else worst
@@ -152,7 +152,7 @@ def _service(view: View) -> str:
     if snapshot.master is not None:
         return _on_master(view, named(snapshot, snapshot.master))
     if _may_serve_elsewhere(snapshot):
-        return "unknown here: the other nodes may be serving"
+        return f"unknown here: the other nodes may be {'running VMs' if snapshot.has_only_vms else 'serving'}"
     if snapshot.mastership is not None or any(node.role for node in snapshot.nodes):
         return nobody_serves(snapshot)
     if snapshot.manager is not None:
@@ -171,10 +171,10 @@ def _on_master(view: View, master: str) -> str:
     mastership = view.snapshot.mastership
     address = mastership.address.partition("/")[0] + mastership.more_ips if mastership else ""
     place = f"{master} at {address}" if address else master
-    if view.verdict.state is State.DOWN:
+    if view.verdict.state is State.DOWN and not view.verdict.only_vms_are_down:
         return f"not available on {place}"
     if mastership is None or not (units := mastership.service.split()):
-        return serves(master, mastership)
+        return master_and_load(view.snapshot, master)
     more = f" (+{len(units) - 1})" if len(units) > 1 else ""
     return f"{units[-1]}{more} on {place}"
 

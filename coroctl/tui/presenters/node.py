@@ -58,7 +58,12 @@ def facts(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
     if node.role is Role.MASTER and snapshot.mastership is not None and snapshot.mastership.more_ips:
         found.append(line("serves", ", ".join(one.with_prefix for one in snapshot.mastership.virtual_ips)))
     if any(one.has_served is not None for one in snapshot.nodes) and not node.witness and node.role is not Role.MASTER:
-        found.append(line("served", f"until {last_served(node)}" if node.has_served else last_served(node)))
+        found.append(
+            line(
+                "was master" if snapshot.has_only_vms else "served",
+                f"until {last_served(node)}" if node.has_served else last_served(node),
+            )
+        )
     found += _release(snapshot, node)
     found += _configuration(snapshot, node)
     if (own := snapshot.view_of(node.nodeid)) and own.availability is not Availability.ANSWERED:
@@ -142,10 +147,11 @@ def failback(snapshot: Snapshot, node: Node) -> str:
     successors = {mastership.switchover_waits_for, *(work.node for work in mastership.work if work.is_switching)}
     if node.nodeid in successors:
         return "a switchover to it is under way"
+    role = "the master role" if snapshot.has_only_vms else "the service"
     if not is_preferred:
-        return f"no: the service stays on {label(master)}, unless you promote {label(node)}"
+        return f"no: {role} stays on {label(master)}, unless you promote {label(node)}"
     if mastership.settings is None:
-        return "whether it takes the service back is unknown"
+        return f"whether it takes {role} back is unknown"
     if not mastership.settings.failback:
         # A new master gives itself the highest priority. After that, it yields to a higher one (L13).
         return "no failback, unless its priority was raised after the election"
@@ -157,7 +163,7 @@ def failback(snapshot: Snapshot, node: Node) -> str:
         return "no failback until it is eligible"
     delay_ms = mastership.settings.failback_delay_ms
     delay = elapsed(delay_ms / 1000, exact=delay_ms % 60_000 != 0)
-    return f"takes the service back once eligible for {delay}" if delay_ms else "takes the service back at once"
+    return f"takes {role} back once eligible for {delay}" if delay_ms else f"takes {role} back at once"
 
 
 def _release(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:

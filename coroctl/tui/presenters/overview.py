@@ -104,6 +104,7 @@ _SERVICE_SIGNS: Final = {
     ServiceState.ANSWERS: ("●", Tone.GOOD),
     ServiceState.RUNNING: ("●", Tone.NORMAL),
     ServiceState.SERVING: ("●", Tone.NORMAL),
+    ServiceState.ABSENT: ("●", Tone.NORMAL),
     ServiceState.NO_ANSWER: ("×", Tone.BAD),
     ServiceState.STARTING: ("▸", Tone.WARN),
     ServiceState.STOPPING: ("▸", Tone.WARN),

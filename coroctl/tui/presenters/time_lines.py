@@ -67,6 +67,7 @@ class Present(NamedTuple):
     """The state of the virtual IP or, without corolistener, of quorum."""
     nodes: tuple[tuple[NodeId, str, Mark | None], ...]
     moments: tuple[Moment, ...]
+    has_only_vms: bool = False
 
 
 def moment_of(view: View) -> Moment:
@@ -80,7 +81,7 @@ def present(view: View) -> Present:
     story, moments = view.history.story, view.moments or (moment_of(view),)
     end = max(view.now // MINUTE_S * MINUTE_S, story.past.until if story else 0.0, *(one.at for one in moments[1:]))
     nodes = tuple((node.nodeid, label(node), moments[-1].nodes.get(node.nodeid)) for node in view.snapshot.nodes)
-    return Present(story, end, moments[-1].service, nodes, moments)
+    return Present(story, end, moments[-1].service, nodes, moments, view.snapshot.has_only_vms)
 
 
 def _service_mark(view: View) -> Mark | None:
@@ -88,7 +89,8 @@ def _service_mark(view: View) -> Mark | None:
         return None
     if view.snapshot.quorate and not view.snapshot.is_for_corolistener:
         return Mark.WELL  # The lane shows quorum, even if a resource is down.
-    if view.verdict.state in (State.DOWN, State.NO_QUORUM) or lacks_answer(view.snapshot):
+    is_down = view.verdict.state in (State.DOWN, State.NO_QUORUM) and not view.verdict.only_vms_are_down
+    if is_down or lacks_answer(view.snapshot):
         return Mark.SILENT
     return Mark.WELL if view.snapshot.master is None else Mark.HELD
 
@@ -154,7 +156,8 @@ def _service(story: Story, now: Present) -> Iterator[Lane]:
 
     if any(one.state is PeriodState.SERVES for one in story.address):
         served = (Period(one.begin, one.end, _MARKS[one.state], names.get(one.node, "")) for one in story.address)
-        yield Lane("virtual IP", _continued(served, until, now, serving), now=now.service)
+        title = "master" if now.has_only_vms else "virtual IP"
+        yield Lane(title, _continued(served, until, now, serving), now=now.service)
         return
     changes = [(next(same).at, quorate) for quorate, same in groupby(story.analysis.states, lambda one: one.quorate)]
     formed = next((at for at, quorate in changes if quorate), None)

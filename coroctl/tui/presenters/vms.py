@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms import Kind, under_way
+from coroctl.analysis.vms import DORMANT, STOPPED
 from coroctl.model import named
 from coroctl.tui.presenters import alarms
 from coroctl.words import day_and_time, moment, plural
@@ -32,12 +33,14 @@ COLUMNS = (
 )
 _SIGNS = {
     "running": ("●", Tone.NORMAL),
-    "off": ("-", Tone.DIM),
+    STOPPED: ("-", Tone.DIM),
+    DORMANT: ("-", Tone.DIM),
+    "stopping": ("▸", Tone.NORMAL),
     "paused": ("‖", Tone.WARN),
     "unknown": ("?", Tone.WARN),
     "waiting": ("·", Tone.BAD),
     "failed": ("!", Tone.BAD),
-    "stopped": ("○", Tone.BAD),
+    "down": ("○", Tone.BAD),
 }
 
 
@@ -64,8 +67,12 @@ def _cells(one: VmView, snapshot: Snapshot) -> tuple[Cell, ...]:
 def details(one: VmView, snapshot: Snapshot) -> tuple[Note, ...]:
     """Return a VM's answers, which have room for what its cells cut off."""
     _, where, state, _, _, move = _cells(one, snapshot)
-    said = f"{one.state} on {where.text}, {one.memory}" if one.node else f"{one.state}, {one.memory}"
-    if one.state != one.wanted:
+    said = f"{one.shown_state} on {where.text}, {one.memory}" if one.node else f"{one.shown_state}, {one.memory}"
+    if one.shown_state == DORMANT:
+        said += "; it is not protected until it is started"
+    elif one.stopped_with_all:
+        said += "; it starts again with all VMs"
+    elif one.shown_state not in (one.wanted, STOPPED, "stopping"):
         said += f"; it should be {one.wanted}"
     if one.returns_to is not None:
         said += f"; it returns to {named(snapshot, one.returns_to)} after the maintenance"
@@ -83,8 +90,8 @@ def events(past: History, name: str) -> tuple[str, list[Happening]]:
 
 
 def _state(one: VmView) -> Cell:
-    sign, tone = _SIGNS.get(one.state, ("▸", Tone.WARN))
-    return Cell(f"{sign} {one.state}", tone)
+    sign, tone = _SIGNS.get(one.shown_state, ("▸", Tone.WARN))
+    return Cell(f"{sign} {one.shown_state}", tone)
 
 
 def _move(one: VmView, snapshot: Snapshot) -> Cell:
@@ -96,7 +103,7 @@ def _move(one: VmView, snapshot: Snapshot) -> Cell:
         return Cell("-", Tone.DIM)
     # Rows can be sorted by this time. Its seconds would push the target out of a narrow column.
     when = day_and_time(move.at).rpartition(":")[0]
-    return Cell(f"{when} {move.described(partial(named, snapshot))}")
+    return Cell(f"{when} {one.described_move(partial(named, snapshot))}")
 
 
 def _called(snapshot: Snapshot, node: NodeId | None) -> str:

@@ -33,7 +33,7 @@ FIXED, LEAST_EVENTS = 7, 2
 SHOWN: Final = ("open", "next-problem", "filter", "history", "copy")
 """The keys in the last line."""
 LEGEND: Final = (
-    "DOWN       no node serves, or no resource runs",
+    "DOWN       no node serves, or a VM or resource is down",
     "NO QUORUM  no reachable node is part of a majority",
     "AT RISK    something is broken, or the next failure causes downtime",
     "UNKNOWN    the cluster cannot be read, or its data are old",

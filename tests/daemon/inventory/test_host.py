@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -11,14 +12,16 @@ from coroctl.daemon.clock import now_us
 from coroctl.daemon.core_loop import Adapters as LeaseTools
 from coroctl.daemon.core_loop import CoreLoop
 from coroctl.daemon.inventory.storage_thread import StorageThread
+from coroctl.daemon.inventory.unmanaged_search import QUESTION
 from coroctl.daemon.inventory.vm_core_loop import VmAdapters, VmCoreLoop
+from coroctl.daemon.peers.tcp_protocol import About, Question
 from coroctl.decision.core import Start
 from coroctl.decision.events import Asked, FileStaged, Guard, Stored, Tick
 from coroctl.decision.lease_types import Identity, PersistentState
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.settings import Member, Settings
 from coroctl.decision.vms.actions import Command, EndAlarm, Log, RaiseAlarm, VmCommand
-from coroctl.decision.vms.events import DomainRead, Done, Hypervisor
+from coroctl.decision.vms.events import DomainRead, Done, Hypervisor, HypervisorGone
 from coroctl.decision.vms.types import Domain, Position, Seen
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, Role
@@ -102,6 +105,9 @@ class House:
         if name not in self.domains:
             raise CoroctlError(f"there is no machine {name}")
         return DomainRead(0, self.domains[name], f"<domain>{name}</domain>", 512)
+
+    def memory_mib(self) -> dict[str, int]:
+        return dict.fromkeys(self.domains, 512)
 
     # Witness and tools of both
 
@@ -191,4 +197,35 @@ async def test_the_vm_core_knows_the_state_after_a_step_on_the_fast_path(tmp_pat
         house.core_loop.post_event(Guard(runs=True))
     house.core_loop.post_event(Tick())
     assert house.host._lease is house.core_loop.state
+    await house.end()
+
+
+async def test_clients_and_other_nodes_learn_the_unmanaged_vms(tmp_path, domains, monkeypatch) -> None:
+    async def answered() -> object:
+        question = Question(None, SETTINGS.identity, "", About.VM, vm=QUESTION)
+        return json.loads(b"".join([piece async for piece in house.host.answer(question)]))
+
+    monkeypatch.setattr("coroctl.daemon.inventory.copy_search.libvirt_has_run", lambda: True)
+    house = House(tmp_path, domains)
+    house.enter()
+    await house.until(lambda: serves(house))
+    await house.ask("one", ChangeKind.VM_ADOPT, "a")
+    other = {"name": "b", "node": ALONE, "uuid": "uuid b", "state": "running", "memory_mib": 512}
+    assert await house.host.unmanaged_json() == await answered() == {"machines": [other], "unknown": [], "omitted": 0}
+    house.host.post_event(HypervisorGone())
+    assert await house.host.unmanaged_json() == {"machines": [], "unknown": [ALONE], "omitted": 0}
+    assert await answered() is None
+    await house.end()
+
+
+async def test_the_time_of_grace_runs_although_no_client_looks(tmp_path, domains, monkeypatch) -> None:
+    house = House(tmp_path, domains)
+    house.enter()
+    await house.until(lambda: serves(house))
+    await house.ask("one", ChangeKind.VM_ADOPT, "a")
+    domains["a"] = domains["a"]._replace(seen=Seen.PAUSED)
+    house.show()
+    with monkeypatch.context() as patch:
+        patch.setattr("coroctl.daemon.inventory.vm_core_loop.now_us", lambda: now_us() + 31_000_000)
+        assert house.host.summary_json()["outages"] == [{"state": "paused", "machines": 1, "names": ["a"]}]
     await house.end()

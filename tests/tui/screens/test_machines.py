@@ -98,7 +98,7 @@ def test_what_is_said_of_each() -> None:
     assert states == {
         "db": "● running",
         "mail": "‖ paused",
-        "old": "- off",
+        "old": "- off since adoption",
         "queue": "· waiting",
         "web": "● running",
         "web2": "▸ starting",
@@ -112,13 +112,13 @@ def test_what_is_said_of_each() -> None:
 
 def test_the_head_says_what_recovery_waits_for_and_who_failed() -> None:
     wait = Wait(TWO, "its watchdog to expire", NOW + 12, "")
-    snapshot = WELL._replace(vm_summary=VmSummary(7, (wait,), VM_SUMMARY.failures, ()))
+    snapshot = WELL._replace(vm_summary=VmSummary(7, (wait,), VM_SUMMARY.failures, (), should_run=7))
     found = alarms(snapshot, NOW)
     view = View(snapshot, 0.0, NOW, found, judge(snapshot, found), LinkSamples())
     texts = [note.text for note in vms.notes(view, VM_LIST, "")]
     assert texts[0].endswith("recovery of n2 waits for its watchdog to expire, 12 s more")
     assert any("n3 failed" in text and text.endswith("fenced by its agent in 3.1 s; 2 VMs affected") for text in texts)
-    assert vms.count(VM_LIST, most=5)[0].text == "2 waiting, 1 paused, 1 starting, 2 running, 1 off"
+    assert vms.count(VM_LIST, most=5)[0].text == "2 waiting, 1 paused, 1 starting, 2 running, 1 off since adoption"
     assert vms.count(VM_LIST._replace(vms=())) == ()
     old = vms.notes(view, VM_LIST._replace(known=False), "")
     assert old[-1].text == "this list may be out of date: this node is catching up with the master"

@@ -155,7 +155,7 @@ async def test_nothing_is_computed_for_a_panel_that_cannot_be_seen():
         (WELL, changed(TWO, eligible=False)),
         (changed(TWO, free_mib=8000), changed(TWO, free_mib=6000)),
         (WELL, changed(TWO, status=NodeStatus.LEFT)),
-        [WELL._replace(vm_summary=VmSummary(3, (), (), (), position=one)) for one in ("4.1", "4.2")],
+        [WELL._replace(vm_summary=VmSummary(3, (), (), (), position=one, should_run=3)) for one in ("4.1", "4.2")],
         [WELL._replace(manager=Manager("Pacemaker", (), changed=one)) for one in ("12:00:07", "12:00:11")],
     ],
 )
