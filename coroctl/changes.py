@@ -66,7 +66,7 @@ class ChangeKind(Enum):
                "restore an earlier corosync.conf on all nodes")
     ADOPT = ("adopt", "conf adopt", "conf-adopt", (), "", Risk.MAY_MOVE,
              "replace this node's corosync.conf with the cluster's")
-    VM_ADOPT = ("machine adopt", "vm adopt", "machine-adopt", {"machine", "node"}, "", Risk.NONE,
+    VM_ADOPT = ("machine adopt", "vm adopt", "machine-adopt", {"machine", "node"}, "i", Risk.NONE,
                      "let corolistener manage an existing VM")
     VM_FORGET = ("machine forget", "vm forget", "machine-forget", {"machine"}, "F", Risk.NONE,
                       "stop managing a VM, and leave it as it is")
@@ -94,9 +94,9 @@ class ChangeKind(Enum):
              "let the service stop or fail, without a failover")
     PAUSE_END = ("pause end", "pause --end", "pause-end", (), "U", Risk.MAY_MOVE,
                  "end the pause, and monitor the service again")
-    VM_STOP = ("machine stop", "vm stop", "machine-stop", {"machine", "all"}, "", Risk.SHUTS_DOWN,
+    VM_STOP = ("machine stop", "vm stop", "machine-stop", {"machine", "all"}, "d", Risk.SHUTS_DOWN,
                "shut a VM down, and keep it off")
-    VM_START = ("machine start", "vm start", "machine-start", {"machine", "all"}, "", Risk.NONE,
+    VM_START = ("machine start", "vm start", "machine-start", {"machine", "all"}, "u", Risk.NONE,
                 "start a VM, and keep it running")
     # fmt: on
 
@@ -130,8 +130,10 @@ OF_SETTINGS = frozenset({ChangeKind.SET, ChangeKind.APPLY})
 """These changes can name programs that run as root, so they require root. Every host tries them first."""
 IN_CONSOLE = tuple(one for one in ChangeKind if one.key and "machine" not in one.arguments)
 """The changes that the console offers for a node."""
-ON_VMS = tuple(one for one in reversed(ChangeKind) if one.key and "machine" in one.arguments)
-"""The changes that the console offers for a VM. Adopting is not one: the console does not list unmanaged VMs."""
+ON_VMS = (ChangeKind.VM_MOVE, ChangeKind.VM_STOP, ChangeKind.VM_START, ChangeKind.VM_FORGET, ChangeKind.VM_ADOPT)
+"""The changes that the console offers for a VM, in the order of its menu."""
+ON_ALL_VMS = {ChangeKind.VM_STOP: "Z", ChangeKind.VM_START: "B"}
+"""The changes that it offers for all VMs at once, with their keys."""
 
 
 class Verdict(Enum):

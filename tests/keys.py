@@ -44,6 +44,9 @@ DOES = {
         "ssh": "Open a shell on it with ssh.",
         "tick": "In What if, toggle its failure.",
         "machine-move machine-forget": "Move the VM, or stop managing it.",
+        "machine-stop machine-start": "Shut the VM down and keep it off, or start it.",
+        "machine-stop-all machine-start-all": "Stop all VMs, or start those that were stopped that way.",
+        "machine-adopt": "Adopt an unmanaged VM.",
     },
     "Lists and logs": {
         "page-up page-down": "Move by a page.",

@@ -54,6 +54,7 @@ class VmView(NamedTuple):
     """The nodes whose libvirt has the VM's UUID under another name."""
     stopped_by_request: bool = False
     """Whether the VM is wanted off because of ``vm stop``, rather than since its adoption."""
+    uuid: str = ""
 
     @property
     def state(self) -> str:

@@ -32,8 +32,10 @@ from coroctl.daemon.status.facts import DaemonFacts, Votes
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status
 from coroctl.daemon.status.vms import inventory_json, summary_json
-from coroctl.decision.operator_requests import COLD, ChangeKind, Edit
+from coroctl.decision.operator_requests import ALL_VMS, COLD, ChangeKind, Edit
+from coroctl.decision.vms.events import DomainRead
 from coroctl.decision.vms.facts import facts_of
+from coroctl.decision.vms.types import Seen
 from coroctl.demo import faults
 from coroctl.demo.records import SAMPLE_S, RecordingCluster
 from coroctl.demo.story import ENCORE_S, NIGHT, PRIOS, STORY, Act, populated
@@ -132,9 +134,8 @@ class Simulated:
                 raise CoroctlError("corolistener is starting")
             inventory = known.vm_state.replica.inventory
             answers: dict[NodeId, Unmanaged | None] = dict.fromkeys(self._cluster.sim_nodes)
-            for node, host in self._cluster.sim_nodes.items():
-                if host is observer or (host.state is not None and self._cluster.network.hears(observer.node, node)):
-                    answers[node] = unmanaged_vms.of_host(_vms_of(host), inventory)
+            for host in _reachable(self._cluster, observer):
+                answers[host.node] = unmanaged_vms.of_host(_vms_of(host), inventory)
             return unmanaged_vms.of_cluster(answers, inventory)
 
     def past(self, period_s: float) -> Past:
@@ -159,15 +160,17 @@ class Simulated:
             assert node.state is not None
             now, settings = _clock(node), node.state.files.settings
             value = settings.largest() + 1 if operation.action is ChangeKind.PROMOTE else operation.value or 0
+            if operation.all_vms:
+                value = ALL_VMS
             if operation.action in OF_A_PAUSE:
                 value = operation.seconds
                 operation = operation._replace(node=master_of(surveyed(node.state, now)) or NodeId(0))
             edit = Edit(
                 operation.action, operation.node, value, text=operation.vm or operation.record or operation.reason
             )
-            after = None if operation.vm else edited(settings, edit)
+            after = None if operation.vm or operation.all_vms else edited(settings, edit)
             plan = Plan(edit, operation.node, after or settings, settings.identity)
-            looked_up = LookedUp(Draft(settings=after), Fit(""), Lookup())
+            looked_up = LookedUp(Draft(settings=after), Fit(""), _look_up(self._cluster, node, operation))
             if edit.verb in MAY_MOVE_ROLE:
                 change = question(surveyed(node.state, now), plan)
                 looked_up = looked_up._replace(prediction=predict(_status(node), change))
@@ -269,6 +272,8 @@ class _Daemon:
                 why = self._cluster.services[holder.node].request_pause(asked.seconds, asked.reason)
                 return Outcome("refused" if why else "ok", why)
             at, value = _observer(self._cluster).node, COLD if asked.cold else asked.value or 0
+            if asked.all_vms:
+                value = ALL_VMS
             request = self._cluster.ask(
                 at, asked.action, asked.node, value, name=asked.vm or asked.record or asked.reason
             )
@@ -412,6 +417,24 @@ def _clock(node: SimNode) -> int:
 def _known(node: SimNode) -> Known | None:
     vm_state, lease = node.vm_core.state, node.state
     return None if vm_state is None or lease is None else Known(vm_state, facts_of(lease, _clock(node)))
+
+
+def _reachable(cluster: Cluster, observer: SimNode) -> list[SimNode]:
+    running = (host for host in cluster.sim_nodes.values() if host.state is not None)
+    return [host for host in running if host is observer or cluster.network.hears(observer.node, host.node)]
+
+
+def _look_up(cluster: Cluster, observer: SimNode, operation: OperationRequest) -> Lookup:
+    """Return what the hypervisors have of a VM that is to be adopted or started."""
+    if operation.action not in (ChangeKind.VM_ADOPT, ChangeKind.VM_START):
+        return Lookup()
+    copies = {host.node: host.vm_core.hypervisor.all.get(operation.vm) for host in _reachable(cluster, observer)}
+    states = tuple((node, vm.domain.seen if vm else Seen.OFF) for node, vm in copies.items() if node != operation.node)
+    if operation.action is ChangeKind.VM_START:
+        return Lookup(elsewhere=states)
+    if (found := copies.get(operation.node)) is None:
+        return Lookup(why="that node does not report such a VM")
+    return Lookup(DomainRead(0, found.domain, found.xml, found.memory_mib, elsewhere=states))
 
 
 def _vms_of(host: SimNode) -> Iterator[UnmanagedVm]:

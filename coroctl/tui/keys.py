@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.binding import Binding
 from textual.keys import Keys, format_key
 
-from coroctl.changes import IN_CONSOLE, ON_VMS
+from coroctl.changes import IN_CONSOLE, ON_ALL_VMS, ON_VMS
 from coroctl.tui.details.pane import Text
 from coroctl.tui.details.what_if import Failures, WhatIfPage
 from coroctl.tui.keymap import NO_KEY, is_withdrawn
@@ -25,7 +25,7 @@ from coroctl.tui.screens.history_lists import EventList, IncidentList, StepList
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.log_parts import ConsoleLog, LogChooser
 from coroctl.tui.screens.overview import Overview
-from coroctl.tui.screens.page import Details, Page, name_of
+from coroctl.tui.screens.page import Details, Page, name_of, name_of_all
 from coroctl.tui.screens.tasks import TasksScreen
 from coroctl.tui.terminal_app import TerminalApp
 from coroctl.tui.wall.screens import AllEvents, WallScreen
@@ -59,11 +59,12 @@ PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
     "all events": (AllEvents, LiveTable),
 }
 """For each place, its screen, and the widgets on it that can have the focus."""
+_OF_VMS = {*map(name_of, ON_VMS), *map(name_of_all, ON_ALL_VMS)}
 _ELSEWHERE: Mapping[str, set[str]] = {
-    "overview": {*map(name_of, ON_VMS)},
+    "overview": _OF_VMS,
     "machines": {*map(name_of, IN_CONSOLE), "ssh", *Overview.FORMER_KEYS},
     "detail pane": {"back-again"},
-    "what if": {*map(name_of, ON_VMS), *Overview.FORMER_KEYS},
+    "what if": {*_OF_VMS, *Overview.FORMER_KEYS},
 }
 """The names of the Cluster tab that do not apply in one of its places, or give way there."""
 _FORMER_DEFAULTS = {"whose-log": "w", "open-file": "o", "export": "x", "page-down": "space"}

@@ -7,12 +7,15 @@ from typing import TYPE_CHECKING
 
 from textual.message import Message
 
+from coroctl.model import NodeId
+from coroctl.model.vms import UnmanagedVm
+
 if TYPE_CHECKING:
     from coroctl.analysis.alarms import NextStep
     from coroctl.analysis.service_errors import ServiceError
     from coroctl.analysis.vms import VmView
     from coroctl.changes import ChangeKind
-    from coroctl.model import Node, NodeId
+    from coroctl.model import Node
     from coroctl_widgets import Note
 
 
@@ -91,6 +94,18 @@ class Wanted(Message):
     label: str
     prio: int | None
     """The node's priority, as the screen shows it."""
-    vm: str = ""
-    runs_on: NodeId | None = None
-    """The VM's node. `node` is its target, or 0 while there is none."""
+    vm: VmView | UnmanagedVm | None = None
+    """`node` is then the target of a move, or 0 while there is none, or the node that has the unmanaged VM."""
+    all_vms: bool = False
+
+    @classmethod
+    def of_vm(cls, action: ChangeKind | None, vm: VmView | UnmanagedVm) -> Wanted:
+        return cls(action, vm.node if isinstance(vm, UnmanagedVm) else NodeId(0), vm.name, None, vm)
+
+    @classmethod
+    def of_all_vms(cls, action: ChangeKind) -> Wanted:
+        return cls(action, NodeId(0), "all VMs", None, all_vms=True)
+
+    @property
+    def runs_on(self) -> NodeId | None:
+        return self.vm.node if self.vm else None

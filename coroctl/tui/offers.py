@@ -11,8 +11,12 @@ from typing import TYPE_CHECKING
 from coroctl.analysis.standing import Standing, shown_role, standing
 from coroctl.changes import IN_CONSOLE, ON_VMS, ChangeKind
 from coroctl.model import Role
+from coroctl.model.vms import UnmanagedVm
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from coroctl.analysis.vms import VmView
     from coroctl.model import Node, NodeId, Snapshot
     from coroctl.tui.view import View
 
@@ -52,10 +56,32 @@ def offers_removal(view: View, node: Node) -> bool:
     return bool(offers(view, node)) and standing(view.snapshot, node) in (Standing.OFFLINE, Standing.FENCED)
 
 
-def vm_offers(view: View, runs_on: NodeId | None) -> tuple[ChangeKind, ...]:
-    """Return the actions that apply to a VM on that node."""
-    possible = (one for one in ON_VMS if "node" not in one.arguments or targets(view, runs_on))
-    return () if view.snapshot.quorate is False else tuple(possible)
+def vm_offers(view: View, vm: VmView | UnmanagedVm) -> tuple[ChangeKind, ...]:
+    """Return the actions that apply to the VM."""
+    if view.snapshot.quorate is False:
+        return ()
+    if isinstance(vm, UnmanagedVm):
+        return (ChangeKind.VM_ADOPT,)
+    applies = {
+        ChangeKind.VM_MOVE: bool(targets(view, vm.node)),
+        ChangeKind.VM_STOP: _may_run(vm),
+        ChangeKind.VM_START: vm.wanted == "off" or vm.state in ("waiting", "stopped", "failed"),
+        ChangeKind.VM_FORGET: True,
+    }
+    return tuple(action for action in ON_VMS if applies.get(action))
+
+
+def all_vm_offers(view: View, vms: Sequence[VmView]) -> tuple[ChangeKind, ...]:
+    """Return the actions that apply to all VMs at once."""
+    applies = {
+        ChangeKind.VM_STOP: any(map(_may_run, vms)),
+        ChangeKind.VM_START: any(vm.stopped_with_all for vm in vms),
+    }
+    return () if view.snapshot.quorate is False else tuple(action for action in applies if applies[action])
+
+
+def _may_run(vm: VmView) -> bool:
+    return vm.wanted == "running" or (vm.seen == "running" and not vm.stopping)
 
 
 def targets(view: View, runs_on: NodeId | None) -> list[Node]:

@@ -14,11 +14,11 @@ from coroctl.analysis.workloads import workloads
 from coroctl.catalogue.tasks import TASKS, Task
 from coroctl.changes import OF_A_PAUSE, ON_VMS, ChangeKind
 from coroctl.errors import CoroctlError
-from coroctl.model import NodeId, NodeStatus, Role, label, named
+from coroctl.model import NodeStatus, Role, label, named
 from coroctl.shell_commands import word
 from coroctl.tui.legend import LEGEND
 from coroctl.tui.messages import Opened, ResourceOpened, ShellWanted, VmOpened, Wanted
-from coroctl.tui.offers import offers, offers_removal, vm_offers
+from coroctl.tui.offers import all_vm_offers, offers, offers_removal, vm_offers
 from coroctl.tui.presenters import resources
 from coroctl.tui.screens.configuration import ConfigurationScreen
 from coroctl.tui.screens.history import HistoryScreen
@@ -58,6 +58,9 @@ class ClusterTasks:
         self._elsewhere = dict(self._keys_elsewhere())
         lists = (one.vm_list for one in reversed(app.screen_stack) if isinstance(one, ActingScreen))
         self._vms = next((one.vms for one in lists if one is not None), ())
+        self._unmanaged = [
+            vm for below in app.screen_stack if isinstance(below, ActingScreen) for vm in below.unmanaged
+        ]
 
     def _keys_elsewhere(self) -> Iterator[tuple[str | None, str]]:
         """Yield the names of other screens' bindings, each with the key to get there and its own."""
@@ -115,7 +118,7 @@ class ClusterTasks:
         app, place = self._app, task.binding.replace("-", "_")
         if task.change is not None and self.why_no_actions(view):
             return
-        if "{}" in task.title or task.change in OF_A_PAUSE:
+        if "{}" in task.title or task.change in (*OF_A_PAUSE, *ON_VMS):
             if view is not None:
                 yield from self._of_vms(task, view) if task.change in ON_VMS else self._of_nodes(task, view)
         elif place in _PAST:
@@ -155,10 +158,13 @@ class ClusterTasks:
         return partial(self._app.action_open, _PAST.get(place, place), node) if applies else None
 
     def _of_vms(self, task: Task, view: View) -> Iterator[Item]:
-        nodes = {node for node in {vm.node for vm in self._vms} if task.change in vm_offers(view, node)}
-        for vm in (vm for vm in self._vms if vm.node in nodes):
-            does = self._posting(Wanted, task.change, NodeId(0), vm.name, None, vm.name, vm.node)
-            yield self._item(task, does, vm.name)
+        if "{}" not in task.title:
+            if task.change in all_vm_offers(view, self._vms):
+                yield self._item(task, self._posting(Wanted.of_all_vms, task.change))
+            return
+        for vm in self._unmanaged if task.change is ChangeKind.VM_ADOPT else self._vms:
+            if task.change in vm_offers(view, vm):
+                yield self._item(task, self._posting(Wanted.of_vm, task.change, vm), vm.name)
 
     def _of_manager(self, view: View) -> Iterator[Item]:
         """Yield the commands of Pacemaker or Proxmox VE. They are only copied, so also if read-only."""

@@ -26,7 +26,7 @@ from tests.alarms.build import NOW, SERVED, WELL
 from tests.alarms.test_verdict import NO_QUORUM, without
 from tests.decision.build_estate import ME, THREE, TWO, Holder, managed_vm
 
-FACTS = Holder().facts()._replace(nodes={})
+FACTS = Holder().facts()
 WITHOUT_THREE = FACTS._replace(members=frozenset({ME, TWO}))
 AT = Position(4, 7)
 UP = managed_vm("up", TWO)
@@ -96,7 +96,7 @@ def test_every_output_begins_with_the_vms_that_are_down():
     assert line.count("VMs are down") == line.count("n3 is offline") == 1
     assert status.lines(view.snapshot)[0].partition(": ")[2].startswith(first)
     shown = band.headline(view)
-    assert (shown.word, shown.who) == ("DOWN", "7 of 8 VMs are down: guest0, guest1 (and 5 more)")
+    assert (shown.word, shown.who) == ("DOWN", "7 of 8 VMs are down: guest0, guest1, guest2 (and 4 more)")
     assert "not available" not in shown.service
 
 

@@ -23,6 +23,7 @@ VALUES = {
     "guest": "twelve-chars (vm:1000)",
     "health": "yellow",
     "percent": 100,
+    "share": "100 of 100 VMs are",
 }
 LONG_UNIT = WELL._replace(mastership=SERVED._replace(service="coroctl-postgresql.service"))
 SNAPSHOTS = (
@@ -40,7 +41,7 @@ def findings(row):
         examples = EXAMPLES | {"text": LONG, "nodes": nodes, "sides": [nodes], "names": [NAMES[node] for node in nodes]}
         examples["verb"] = examples["names"]
         fields = {name: VALUES.get(name, examples[kind]) for name, kind in kinds.items() if name != "outage"}
-        fields |= {"node": 2, "nodes": nodes, "viewer": viewer, "host": VALUES["host"]}
+        fields |= {"node": 2, "nodes": nodes, "viewer": viewer, "host": VALUES["host"], "few": "see coroctl vms"}
         fields["reported"] = row in daemon.ROWS or row.key == "corolistener/warning"
         if "cause" in kinds:
             fields["because"] = found("node/link-up", 2)

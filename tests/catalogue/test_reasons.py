@@ -12,6 +12,7 @@ from coroctl.daemon.status import facts, node_roles, report
 from coroctl.decision.actions import Step
 from coroctl.decision.lease_types import LeaseLoss, Reason
 from coroctl.decision.vms import inventory
+from coroctl.decision.vms.master.placement import KEPT_OFF
 from coroctl.decision.vms.types import Wait, WaitsFor
 from coroctl.model import NodeId
 
@@ -59,7 +60,7 @@ def test_a_step_is_worded_and_an_unknown_code_is_shown_as_it_is() -> None:
 
 
 def test_the_stored_names_exist() -> None:
-    moves = {inventory.START_FAILED, inventory.MOVED, inventory.MOVED_LIVE}
+    moves = {inventory.START_FAILED, inventory.MOVED, inventory.MOVED_LIVE, KEPT_OFF}
     assert set(reasons.STORED_NAMES) <= {step.value for step in Step} | moves
 
 

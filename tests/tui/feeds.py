@@ -14,6 +14,7 @@ from coroctl.control.access.interface import Log
 from coroctl.control.access.local import LocalCluster
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
+from coroctl.model.vms import Unmanaged
 from coroctl.sources.corolistener.client import Client
 from coroctl.sources.feed import Update
 from coroctl.sources.history.read import DAY_S, read_story
@@ -108,6 +109,7 @@ class FakeCluster(LocalCluster):
         read_vms: Callable[[], VmList] | None = None,
         remember: Callable[[Story | None, float], Story] | None = None,
         forecast: Any = None,
+        read_unmanaged: Callable[[], Unmanaged] = lambda: Unmanaged(()),
     ) -> None:
         super().__init__("/nonexistent", Client("/nonexistent"))
         os.close(self._wake_read)
@@ -119,6 +121,7 @@ class FakeCluster(LocalCluster):
             self.preflight, self.carry_out = operator.preflight, operator.carry_out
         self.forecast = forecast or self._forecast
         self.vm_list = read_vms or self.vm_list
+        self.unmanaged_vms = read_unmanaged
         self.history = remember or (
             lambda known, period_s=DAY_S: read_story(through_daemon(Client("/nonexistent")), period_s, known)
         )

@@ -62,6 +62,8 @@ SCENES = (
     Scene("links", ("less_than_sign", "less_than_sign", "l", "down")),
     Scene("machines", ("v",), lambda screen: screen.query_one("#machines", LiveTable).cursor_key is not None),
     Scene("vm", ("v", "enter"), back=2),
+    Scene("unmanaged", ("v", "end", "enter"), back=2),
+    Scene("vm-menu", ("v", "m"), back=2, acts=True),
     Scene("incident", ("tab", "tab", "end", "up", "enter"), back=2),
     Scene("what-if", ("w",)),
     Scene("alarms", ("a",)),

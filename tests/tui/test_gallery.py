@@ -20,7 +20,7 @@ from tests.alarms.build import NOW, ONE, TWO, changed
 from tests.logfile.files import corosync_log
 from tests.tui import gallery
 from tests.tui.feeds import ByHand, console_of, remembered
-from tests.tui.fleets import VM_LIST, VM_SUMMARY
+from tests.tui.fleets import UNMANAGED, VM_LIST, VM_SUMMARY
 from tests.tui.screens.test_configuration import CONF
 from tests.tui.test_actions import FakeOperator
 from tests.tui.test_screens import BROKEN, MACHINE
@@ -71,6 +71,7 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
         patch.setattr("coroctl.analysis.alarms.samples.SAMPLE_S", 3600)
         patch.setattr("coroctl.tui.screens.overview.HOST_S", 3600)
         patch.setattr("coroctl.tui.screens.overview.VMS_S", 3600)
+        patch.setattr("coroctl.tui.screens.overview.UNMANAGED_S", 3600)
         patch.setattr("coroctl.sources.config.shown_files.loaded_by", lambda _node, _client: THERE)
         patch.setattr("coroctl.sources.config.shown_files.local_facts", lambda: None)
         corosync_log(tmp_path / "corosync.log", 40)
@@ -103,6 +104,7 @@ async def test_walk(
         operator=operator,
         profile=profile,
         read_vms=lambda: VM_LIST,
+        read_unmanaged=lambda: UNMANAGED,
         remember=remembered,
     )
     folder = KEPT / walk

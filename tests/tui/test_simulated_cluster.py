@@ -58,3 +58,36 @@ async def test_a_drill_that_is_stopped_stays_on_the_screen_until_the_service_is_
                 await pilot.press(*keys)
                 await shows(pilot, words)
             assert cluster.latest().snapshot.master == 1
+
+
+@pytest.mark.thorough
+async def test_vms_are_stopped_started_forgotten_and_adopted(tmp_path, monkeypatch):
+    monkeypatch.setattr("coroctl.demo.simulated.STEP_S", 0.25)
+    monkeypatch.setattr("coroctl.demo.simulated.show", lambda cluster, *_: show(cluster, lambda: False))
+    monkeypatch.setattr("coroctl.tui.screens.overview.UNMANAGED_S", 1.0)
+    walk = (
+        ((), "8 running"),
+        (("v", "home", "d"), "To confirm"),
+        ((*"backup", "enter"), "done    after"),
+        (("escape",), "1 stopped by request"),
+        (("Z",), "To confirm"),
+        ((*"all", "enter"), "done    after"),
+        (("escape",), "8 stopped by request"),
+        (("B",), "To confirm"),
+        ((*"all", "enter"), "done    after"),
+        (("escape",), "7 running"),
+        (("home", "u"), "To confirm"),
+        ((*"backup", "enter"), "done    after"),
+        (("escape",), "8 running"),
+        (("home", "F"), "To confirm"),
+        ((*"backup", "enter"), "kept/backup.tar.gz"),
+        (("escape",), "1 unmanaged"),
+        (("end", "i"), "To confirm"),
+        ((*"backup", "enter"), "done    after"),
+        (("escape",), "8 running"),
+    )
+    with (tmp_path / "simulated.log").open("w") as log:
+        async with Console(SimulatedCluster(log)).run_test(size=(120, 40)) as pilot:
+            for keys, words in walk:
+                await pilot.press(*keys)
+                await shows(pilot, words)

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.alarms.corolistener import lacks_quorum
 from coroctl.catalogue.alarms import reported_fields, reported_row
+from coroctl.catalogue.alarms.short import HEADLINE_CELLS, SHORT
+from coroctl.catalogue.row import fill
 from coroctl.words import agreeing, and_more, plural
 
 if TYPE_CHECKING:
@@ -18,8 +20,6 @@ DOWN: Final = "machines.down"
 NOT_RUNNING: Final = (DOWN, "machines.paused", "machines.unknown")
 """The codes of the alarms about VMs that should run, and are not known to."""
 _KEYS: Final = {"down": DOWN, "paused": "machines.paused/other"}
-_FEW_CELLS: Final = 20
-"""The room for names in a headline."""
 
 
 def about_vms(snapshot: Snapshot, now: float) -> Iterator[Finding]:
@@ -56,10 +56,12 @@ def _outages(summary: VmSummary) -> Iterator[Finding]:
             yield found("machines.unreported")
         return
     for state, count, names in summary.outages:
-        share = f"{count} of {plural(summary.should_run, 'VM')} {agreeing(count, 'is', 'are')}"
-        fitting = max((end for end in range(len(names) + 1) if len(", ".join(names[:end])) <= _FEW_CELLS), default=0)
-        few = _named(names[:fitting], count) or "see coroctl vms"
-        yield found(_KEYS.get(state, "machines.unknown"), share=share, vms=_named(names, count), few=few)
+        share = f"{count} of {plural(summary.managed, 'VM')} {agreeing(count, 'is', 'are')}"
+        key = _KEYS.get(state, "machines.unknown")
+        room = HEADLINE_CELLS - len(fill(SHORT[key][0], {"share": share, "few": ""}, {}))
+        lists = (_named(names[:end], count) for end in range(len(names), 0, -1))
+        few = next((text for text in lists if len(text) <= room), "see coroctl vms")
+        yield found(key, share=share, vms=_named(names, count), few=few)
 
 
 def _named(names: Sequence[str], count: int) -> str:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.vms import VmView
 from coroctl.changes import ChangeKind
 from coroctl.model import Node, named
+from coroctl.model.vms import UnmanagedVm
 from coroctl.tui.layout import BRIEF_ANSWERS
 from coroctl.tui.presenters import answers, details, what_if
 from coroctl.tui.screens.page import name_of
@@ -42,7 +43,8 @@ def explain(screen: Overview, view: View, subject: Subject | None) -> None:
         pane.text.show(())
         return
     host = screen.host.notes if screen.host is not None else ()
-    known = details.Known(forecasts, board.vms.vm_list, board.vms.trouble, host, board.logged.lines if host else ())
+    lines = board.logged.lines if host else ()
+    known = details.Known(forecasts, board.vms.vm_list, board.vms.trouble, host, lines, board.vms.unmanaged)
     said = details.explain(view, subject, known, is_entered=is_entered, is_brief=is_brief)
     brief = [note for note in said.brief if not is_thrifty or note.label not in ("If it fails", "Runs")]
     pane.text.show([Section(answers=brief)] if is_brief else said.sections, is_brief=is_brief)
@@ -58,7 +60,7 @@ def _words(screen: Overview, view: View, subject: Subject, leads_to: str) -> dic
         words = {"open": "Details"}
     elif leads_to or screen.has_menu:
         words = {"open": leads_to or ("Commands" if screen.offers_commands else "Actions")}
-    elif isinstance(subject, VmView) and subject.node is not None:
+    elif isinstance(subject, VmView | UnmanagedVm) and subject.node is not None:
         words = {"open": named(view.snapshot, subject.node)}
     else:
         words = {}

@@ -1,10 +1,11 @@
-"""The VMs that corolistener manages."""
+"""The VMs that corolistener manages, and below them those that it does not."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
 from coroctl.errors import CoroctlError
+from coroctl.model.vms import Unmanaged
 from coroctl.tui.panels.panel import Panel
 from coroctl.tui.presenters import vms
 from coroctl.tui.screens.page import hints
@@ -14,6 +15,8 @@ if TYPE_CHECKING:
     from textual.geometry import Size
 
     from coroctl.analysis.vms import VmList, VmView
+    from coroctl.model import NodeId
+    from coroctl.model.vms import UnmanagedVm
     from coroctl.tui.view import View
     from coroctl_widgets import Row
 
@@ -28,14 +31,25 @@ class VmPanel(Panel):
         """The last list that was read."""
         self.trouble = ""
         """Why there is no newer list."""
+        self.unmanaged: Unmanaged | None = None
+        """None until they have been read."""
+        self._hosts: tuple[NodeId, ...] = ()
+        """The nodes to ask for unmanaged VMs; none while corolistener reports nothing about VMs."""
         self._managed = 0
         self._hint: tuple[Note, ...] = ()
         self._shown: object = None
         self._rows: list[Row] = []
+        self._columns = vms.columns(())
         self._count: tuple[Note, ...] = ()
 
     def wants_list(self) -> bool:
         return self._managed > 0 and (self._managed <= MOST_VMS or self.is_selected)
+
+    def wants_unmanaged(self) -> bool:
+        return bool(self._hosts)
+
+    def take_unmanaged(self, found: Unmanaged | CoroctlError) -> None:
+        self.unmanaged = Unmanaged((), unknown=self._hosts) if isinstance(found, CoroctlError) else found
 
     def take(self, found: VmList | CoroctlError) -> None:
         if isinstance(found, CoroctlError):
@@ -50,14 +64,27 @@ class VmPanel(Panel):
             self._managed = snapshot.vm_summary.managed
         elif snapshot.has_manager and not snapshot.is_for_corolistener:
             self._managed = 0
+        self._hosts = tuple(node.nodeid for node in snapshot.nodes if not node.witness) if snapshot.vm_summary else ()
+        if not self.wants_unmanaged():
+            self.unmanaged = None
         if not self.wants_list():
             self.vm_list = None  # A list that is no longer read must not pass for the current one.
-        shown = (self.vm_list, self.trouble, self._managed, [node.name for node in snapshot.nodes])
+        shown = (self.vm_list, self.unmanaged, self.trouble, self._managed, [node.name for node in snapshot.nodes])
         if self._shown != shown:
             self._shown = shown
             self._rows = vms.rows(self.vm_list, snapshot) if self.vm_list else []
+            self._rows += vms.unmanaged_rows(self._others, snapshot)
+            self._columns = vms.columns(self._rows)
             self._count = vms.count(self.vm_list, 3) if self.vm_list else (Note(f"{self._managed} managed", Tone.DIM),)
+            if self._others and self.unmanaged is not None:
+                self._count += (Note(f", {len(self._others) + self.unmanaged.omitted} unmanaged", Tone.DIM),)
             self.table.set_empty(vms.nothing(self.vm_list, self.trouble))
+
+    @property
+    def _others(self) -> tuple[UnmanagedVm, ...]:
+        """The unmanaged VMs, without those that were adopted after they were read."""
+        adopted = {vm.uuid for vm in self.vm_list.vms} if self.vm_list else set()
+        return tuple(vm for vm in self.unmanaged.vms if vm.uuid not in adopted) if self.unmanaged else ()
 
     @property
     def is_urgent(self) -> bool:
@@ -65,13 +92,15 @@ class VmPanel(Panel):
 
     @property
     def needed(self) -> int:
-        if not self.wants_list():
-            return min(self._managed, 1)
+        if self._managed and not self.wants_list():
+            return 1
+        if not self._managed and not self._rows:
+            return 0
         return 2 + max(self._managed, len(self._rows)) + self.table.is_filtered
 
     def fit(self, size: Size) -> None:
         super().fit(size)
-        self.fill(vms.COLUMNS, self._rows, size.height - 1)
+        self.fill(self._columns, self._rows, size.height - 1)
         is_doubtful = self.trouble or (self.vm_list is not None and not self.vm_list.known)
         doubt = (Note("may be out of date   ", Tone.WARN),) if is_doubtful else ()
         is_folded = size.height == 1 and self.is_running
@@ -80,6 +109,14 @@ class VmPanel(Panel):
         hint = (Note("   "), *self._hint) if is_folded else ()
         self.heading.value = (*doubt, *self.out_of_sight(size.height - 1), *self._count, *hint)
 
-    def subject(self) -> VmView | None:
+    def subject(self) -> VmView | UnmanagedVm | None:
+        key = self.table.cursor_key
         listed = self.vm_list.vms if self.vm_list is not None else ()
-        return next((vm for vm in listed if vm.name == self.table.cursor_key), None)
+        managed = next((vm for vm in listed if vm.name == key), None)
+        return managed or next((vm for vm in self._others if vms.key_of(vm) == key), None)
+
+    def present(self, vm: UnmanagedVm) -> VmView | UnmanagedVm:
+        """Return a VM as it is now, which may be managed; as it was, if it is no longer listed."""
+        listed = self.vm_list.vms if self.vm_list is not None else ()
+        adopted = next((managed for managed in listed if managed.uuid == vm.uuid), None)
+        return adopted or next((other for other in self._others if (other.uuid, other.node) == (vm.uuid, vm.node)), vm)

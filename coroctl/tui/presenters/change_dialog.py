@@ -34,6 +34,10 @@ _WITHOUT_VMS: Final = {
     ChangeKind.MAINTENANCE: "take it out for a reboot, only if another serves",
     ChangeKind.MAINTENANCE_END: "return a node to service",
 }
+HELP_OF_ALL: Final = {
+    ChangeKind.VM_STOP: "shut all managed VMs down, and keep them off",
+    ChangeKind.VM_START: "start the VMs that Stop all has stopped",
+}
 HOPELESS = "Refused: a safety check failed, and cannot be overridden"
 OUTDATED = "out of date: checking again"
 CHANGED = "The cluster has changed since you opened this. Read it again."
@@ -273,7 +277,10 @@ def _command(operation: OperationRequest, preflight: PreflightResult) -> str:
 
 def title_of(operation: OperationRequest, name: str) -> str:
     """Return the title with the value or the target node that the user has chosen."""
-    to = f" to {operation.words[-1]}" if operation.vm and operation.words else ""
+    if operation.all_vms:
+        return title(operation.action, "all VMs")
+    preposition = {ChangeKind.VM_MOVE: "to", ChangeKind.VM_ADOPT: "on"}.get(operation.action)
+    to = f" {preposition} {operation.words[-1]}" if preposition and operation.words else ""
     return f"{title(operation.action, name, operation.value)}{to}"
 
 

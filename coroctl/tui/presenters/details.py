@@ -11,6 +11,7 @@ from coroctl.analysis.service_errors import error_of
 from coroctl.analysis.vms import VmView
 from coroctl.changes import IN_CONSOLE
 from coroctl.model import Node, label, named
+from coroctl.model.vms import Unmanaged, UnmanagedVm
 from coroctl.tui.presenters import alarms, answers, band, history, incident, links, log_line, problems, resources, vms
 from coroctl.tui.presenters import node as node_facts
 from coroctl.words import brief
@@ -41,6 +42,7 @@ class Known(NamedTuple):
     vm_trouble: str = ""
     host: Sequence[Note] = ()
     log: Sequence[Logged] = ()
+    unmanaged: Unmanaged | None = None
 
 
 class Explanation(NamedTuple):
@@ -66,6 +68,8 @@ def explain(view: View, subject: Subject, known: Known, *, is_entered: bool, is_
             return _of_resource(view, subject)
         case VmView():
             return _of_vm(view, subject.name, known)
+        case UnmanagedVm():
+            return _of_unmanaged(view, subject, known)
         case Alarm():
             return _of_alarm(view, subject)
         case history.Entry():
@@ -165,8 +169,22 @@ def _of_resource(view: View, selected: workloads.Workload) -> Explanation:
     return Explanation(workload.label, answers.of_resource(view, workload), sections)
 
 
+def _of_all_vms(view: View, known: Known) -> Section:
+    notes = (*vms.notes(view, known.vm_list, known.vm_trouble), *vms.unlisted(known.unmanaged, view.snapshot))
+    return Section("All VMs", notes)
+
+
+def _of_unmanaged(view: View, vm: UnmanagedVm, known: Known) -> Explanation:
+    if known.unmanaged is None or vm not in known.unmanaged.vms:
+        return _gone(vm.name, f"{vm.name} is no longer reported by its node")
+    notes = vms.unmanaged_details(vm, view.snapshot)
+    return Explanation(
+        vm.name, notes, [Section(answers=(*notes, Note(vm.uuid, label="UUID"))), _of_all_vms(view, known)]
+    )
+
+
 def _of_vm(view: View, name: str, known: Known) -> Explanation:
-    about_all = Section("All VMs", vms.notes(view, known.vm_list, known.vm_trouble))
+    about_all = _of_all_vms(view, known)
     if known.vm_list is None:
         return _gone(name, vms.nothing(None, known.vm_trouble))
     if (vm := next((vm for vm in known.vm_list.vms if vm.name == name), None)) is None:

@@ -7,23 +7,25 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms import Kind, under_way
-from coroctl.analysis.vms import DORMANT, STOPPED
+from coroctl.analysis.vms import DORMANT, STOPPED, memory_text
 from coroctl.model import named
 from coroctl.tui.presenters import alarms
-from coroctl.words import day_and_time, moment, plural
+from coroctl.words import day_and_time, listed, moment, plural
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from coroctl.analysis.history.values import Happening, History
     from coroctl.analysis.vms import VmList, VmView
     from coroctl.model import NodeId, Snapshot
+    from coroctl.model.vms import Unmanaged, UnmanagedVm
     from coroctl.tui.view import View
 
 FAILURES = 2
 """The number of failed nodes that are listed, the latest ones."""
-COLUMNS = (
+MOST_HOSTS = 4
+_COLUMNS = (
     Column("name", "Name", 10, Align.NAME, grow=2, most=32),
     Column("node", "Node", 8, Align.NAME, grow=2, most=32),
     Column("state", "State", 11),
@@ -42,6 +44,49 @@ _SIGNS = {
     "failed": ("!", Tone.BAD),
     "down": ("○", Tone.BAD),
 }
+
+
+def columns(rows: Sequence[Row]) -> tuple[Column, ...]:
+    """Return the columns, with room for the longest state."""
+    name, node, state, *others = _COLUMNS
+    longest = max((len(row.cells[2].text) for row in rows), default=0)
+    return name, node, state._replace(width=max(state.width, longest)), *others
+
+
+def key_of(vm: UnmanagedVm) -> str:
+    """Several nodes may have a VM of one name, and a managed VM may have it too. No name contains a slash."""
+    return f"{vm.name}/{vm.node}"
+
+
+def unmanaged_rows(vms: Sequence[UnmanagedVm], snapshot: Snapshot) -> list[Row]:
+    return [
+        Row(
+            key_of(vm),
+            (
+                Cell(vm.name, Tone.DIM),
+                Cell(named(snapshot, vm.node), Tone.DIM),
+                Cell(f"  {vm.state}, unmanaged", Tone.DIM),
+                Cell("-", Tone.DIM),
+                Cell(memory_text(vm.memory_mib), Tone.DIM, rank=vm.memory_mib),
+                Cell("-", Tone.DIM),
+            ),
+        )
+        for vm in vms
+    ]
+
+
+def unmanaged_details(vm: UnmanagedVm, snapshot: Snapshot) -> tuple[Note, ...]:
+    state = f"{vm.state} on {named(snapshot, vm.node)}, {memory_text(vm.memory_mib)}"
+    return Note(state, label="State"), Note("no: it is not recovered until it is adopted", label="Managed")
+
+
+def unlisted(unmanaged: Unmanaged | None, snapshot: Snapshot) -> Iterator[Note]:
+    """Yield what the list of unmanaged VMs lacks."""
+    if unmanaged is not None and unmanaged.unknown:
+        hosts = listed((named(snapshot, node) for node in unmanaged.unknown), MOST_HOSTS)
+        yield Note(f"it is not known whether there are unmanaged VMs on {hosts}", Tone.DIM)
+    if unmanaged is not None and unmanaged.omitted:
+        yield Note(f"unmanaged VMs that are not listed: {unmanaged.omitted}", Tone.DIM)
 
 
 def rows(vm_list: VmList, snapshot: Snapshot) -> list[Row]:

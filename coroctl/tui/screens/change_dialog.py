@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from textual import on
 from textual.binding import Binding
 
-from coroctl.changes import LARGEST_PRIO, ChangeKind
-from coroctl.control.operations import ActionError, OperationRequest
+from coroctl.changes import LARGEST_PRIO, ON_ALL_VMS, ChangeKind
+from coroctl.control.operations import ActionError, OperationRequest, power_request
 from coroctl.control.reason import checked
 from coroctl.errors import CoroctlError
 from coroctl.model import label
@@ -65,8 +65,7 @@ class ActionScreen(ModalPage[None]):
     def __init__(self, cluster: Changes, wanted: Wanted, action: ChangeKind, view: View) -> None:
         super().__init__()
         self._cluster, self._action, self._of, self._snapshot = cluster, action, wanted.label, view.snapshot
-        words = (wanted.vm, self._names[wanted.node]) if wanted.vm and wanted.node in self._names else None
-        self._operation = OperationRequest(action, wanted.node, vm=wanted.vm, words=words)
+        self._operation = _request(action, wanted, self._names)
         self._phase = Phase.CHECKING if {"value", "setting", "seconds"}.isdisjoint(action.arguments) else Phase.VALUE
         self._wrong = ""
         """The error in the last value."""
@@ -269,6 +268,14 @@ class ActionScreen(ModalPage[None]):
 
     def _progress(self) -> ConfirmContent:
         return change_dialog.running_dialog(self._operation, self._of, self._steps)
+
+
+def _request(action: ChangeKind, wanted: Wanted, names: Mapping[NodeId, str]) -> OperationRequest:
+    vm = wanted.vm.name if wanted.vm else ""
+    if action in ON_ALL_VMS:
+        return power_request(action, None if wanted.all_vms else vm)
+    words = (vm, names[wanted.node]) if vm and wanted.node in names else None
+    return OperationRequest(action, wanted.node, vm=vm, words=words)
 
 
 def _on_thread(work: Callable[[], None]) -> None:

@@ -7,6 +7,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from coroctl.model import Node, label
+from coroctl.model.vms import UnmanagedVm
 from coroctl.tui.details.pane import DetailPane
 from coroctl.tui.forecasts import Forecaster
 from coroctl.tui.live_log import LiveLog
@@ -23,18 +24,23 @@ if TYPE_CHECKING:
     from coroctl.analysis.vms import VmList
     from coroctl.control.access.interface import ClusterAccess
     from coroctl.errors import CoroctlError
+    from coroctl.model.vms import Unmanaged
     from coroctl.tui.details.host import HostWatch
     from coroctl.tui.subjects import Subject
     from coroctl.tui.view import View
 
 VMS_S = 5.0
 """Seconds between two reads of the VMs. A change of the inventory is read at once."""
+UNMANAGED_S = 15.0
+"""The same for the unmanaged VMs, for which every host is asked."""
 HOST_S = 2.0
 """Seconds between two reads of a host, while the user is in its node's details."""
 
 
 def _vm_position(view: View) -> object:
-    return view.snapshot.vm_summary and view.snapshot.vm_summary.position
+    """Return what changes with the list. A VM's state also does so without a master, or when its node is lost."""
+    summary = view.snapshot.vm_summary
+    return summary and (summary.position, summary.running, summary.outages)
 
 
 class Overview(PanelScreen):
@@ -52,9 +58,15 @@ class Overview(PanelScreen):
         """The view with its present age."""
         self._read_vms: Callable[[], None] = lambda: None
         """Does nothing until the screen is mounted. The wall hands over a view before that."""
+        self._read_unmanaged: Callable[[], None] = lambda: None
+        self._was_unmanaged = False
+        """Whether the last subject was an unmanaged VM, which has other keys."""
 
     def on_mount(self) -> None:
         self._read_vms = self.read_often(VMS_S, self._cluster.vm_list, self._show_vms, self.board.vms.wants_list)
+        self._read_unmanaged = self.read_often(
+            UNMANAGED_S, self._cluster.unmanaged_vms, self._show_unmanaged, self.board.vms.wants_unmanaged
+        )
         self._read_host = self.read_often(HOST_S, self._look_at_host, self._show_host, lambda: self.host is not None)
         self.watch(self.ended, "value", self._show_note_line)
         self.set_focus(self.board.nodes.table)
@@ -92,8 +104,11 @@ class Overview(PanelScreen):
         if self._selected is not None and not self._selected.needed and not self.is_entered:
             self.select(self.board.nodes)
         is_unread = self.board.vms.vm_list is None and not self.board.vms.trouble
-        if is_unread or before is None or _vm_position(before) != _vm_position(view):
+        has_changed = before is None or _vm_position(before) != _vm_position(view)
+        if is_unread or has_changed:
             self._read_vms()
+        if has_changed or self.board.vms.unmanaged is None:
+            self._read_unmanaged()
         self._make_room()
         self._load_once()
         self.explain_again()
@@ -132,6 +147,14 @@ class Overview(PanelScreen):
         if before != (panel.vm_list, panel.trouble) and self.is_running:
             self.show_again()
 
+    def _show_unmanaged(self, found: Unmanaged | CoroctlError) -> None:
+        panel = self.board.vms
+        before = panel.unmanaged
+        panel.take_unmanaged(found)
+        self.unmanaged = panel.unmanaged.vms if panel.unmanaged else ()
+        if before != panel.unmanaged and self.is_running:
+            self.show_again()
+
     def _enter(self, subject: Subject | None) -> None:
         super()._enter(subject)
         self.host = None
@@ -159,6 +182,9 @@ class Overview(PanelScreen):
 
     def explain(self) -> None:
         subject = self.subject()
+        if self._was_unmanaged != isinstance(subject, UnmanagedVm):
+            self._was_unmanaged = not self._was_unmanaged
+            self.refresh_bindings()
         for panel in self.board.panels.values():
             is_acted_on = panel is self.board.nodes and self.chosen() is panel.subject()
             panel.table.mark(is_marked=panel.is_selected or is_acted_on)

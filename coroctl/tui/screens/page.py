@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.vms import VmList
     from coroctl.model import Node
+    from coroctl.model.vms import UnmanagedVm
     from coroctl.tui.view import View
 
 T = TypeVar("T")
@@ -323,6 +324,7 @@ class ActingScreen(Page):
         self._actions = actions
         self.vm_list: VmList | None = None
         """The VMs, as this screen last read them."""
+        self.unmanaged: tuple[UnmanagedVm, ...] = ()
 
     @property
     def acts(self) -> bool:
@@ -354,6 +356,11 @@ class ActingScreen(Page):
 def name_of(action: ChangeKind) -> str:
     """Return the name of the action's key binding."""
     return action.verb.removeprefix("set-")
+
+
+def name_of_all(action: ChangeKind) -> str:
+    """Return the name of the key binding that applies the action to all VMs."""
+    return f"{name_of(action)}-all"
 
 
 def bindings(actions: Iterable[ChangeKind]) -> list[Binding]:

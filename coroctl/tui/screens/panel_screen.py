@@ -12,13 +12,14 @@ from textual.binding import Binding
 from coroctl.analysis.alarms import Alarm, ClusterVerdict, next_step
 from coroctl.analysis.vms import VmView
 from coroctl.analysis.workloads import Workload
-from coroctl.changes import ON_VMS, ChangeKind
+from coroctl.changes import ON_ALL_VMS, ON_VMS, ChangeKind
 from coroctl.model import Node, NodeId, label
+from coroctl.model.vms import UnmanagedVm
 from coroctl.tui.details.pane import PAGES, DetailPane
 from coroctl.tui.messages import CommandsWanted, MomentOpened, Opened, Stepped, Wanted
 from coroctl.tui.presenters import problems
 from coroctl.tui.presenters.history import Entry
-from coroctl.tui.screens.page import HIGH, WIDE, NodeActing, bindings
+from coroctl.tui.screens.page import HIGH, WIDE, NodeActing, bindings, name_of_all
 from coroctl_widgets import LiveTable
 
 if TYPE_CHECKING:
@@ -36,17 +37,24 @@ if TYPE_CHECKING:
     from coroctl.tui.subjects import Subject
     from coroctl.tui.view import View
 
+_WITH_ACTIONS = (Node, VmView, UnmanagedVm, Workload)
+
 
 class PanelScreen(NodeActing):
     """The detail pane follows the cursor. Once the user enters it, it stays with its subject."""
 
     AUTO_FOCUS = "#nodes"
     FOOTER = (
-        *("tick", "priority", "promote", "suspend", "machine-move", "machine-forget"),
+        *("tick", "priority", "promote", "suspend", "machine-adopt"),
+        *("machine-move", "machine-stop", "machine-start", "machine-forget"),
         *("actions", "next-part", "maintenance", "ssh"),
     )
     BINDINGS: ClassVar[list[BindingType]] = [
         *bindings(ON_VMS),
+        *(
+            Binding(key, f"act_on_all('{action.value}')", f"{action.label} all", show=False, id=name_of_all(action))
+            for action, key in ON_ALL_VMS.items()
+        ),
         Binding("enter", "details", "Open", show=False, id="open"),
     ]
     FORMER_KEYS: ClassVar[Mapping[str, str]] = {"nodes": "next-part", "events": "history", "whole-log": "log"}
@@ -100,6 +108,8 @@ class PanelScreen(NodeActing):
         """Return what the detail pane is about."""
         if isinstance(self._entered, VmView) and (vm_list := self.board.vms.vm_list) is not None:  # It may have moved.
             return next((vm for vm in vm_list.vms if vm.name == self._entered.name), self._entered)
+        if isinstance(self._entered, UnmanagedVm):
+            return self.board.vms.present(self._entered)
         if self._entered is not None:
             return self._entered
         if self._selected is not None:
@@ -255,9 +265,9 @@ class PanelScreen(NodeActing):
     def action_go_on(self) -> None:
         """Open what the details lead to: the actions, what helps against an alarm, or the moment in another tab."""
         match subject := self.subject():
-            case VmView(node=int() as nodeid) if not self.has_menu:
+            case VmView(node=int() as nodeid) | UnmanagedVm(node=nodeid) if not self.has_menu:
                 self.post_message(Opened(NodeId(nodeid)))
-            case Node() | VmView() | Workload() | None:
+            case Node() | VmView() | UnmanagedVm() | Workload() | None:
                 if self.has_menu:
                     self.action_menu()
             case ClusterVerdict():
@@ -275,11 +285,11 @@ class PanelScreen(NodeActing):
 
     @property
     def has_menu(self) -> bool:
-        return isinstance(self.subject(), Node | VmView | Workload) and bool(self.check_action("menu", ()))
+        return isinstance(self.subject(), _WITH_ACTIONS) and bool(self.check_action("menu", ()))
 
     @property
     def _is_about_no_node(self) -> bool:
-        return self.is_entered and not isinstance(self._entered, Node | VmView | Workload) and self.chosen() is None
+        return self.is_entered and not isinstance(self._entered, _WITH_ACTIONS) and self.chosen() is None
 
     def _is_on(self, panel: Panel) -> bool:
         return self._selected is panel and not isinstance(self._entered, Node | ClusterVerdict)
@@ -297,11 +307,18 @@ class PanelScreen(NodeActing):
                 return None if self.is_entered else self.board.nodes.subject()
 
     def wanted(self, action: ChangeKind | None) -> Wanted | None:
-        if isinstance(vm := self.subject(), VmView):
-            return Wanted(action, NodeId(0), vm.name, None, vm.name, vm.node)
+        if isinstance(vm := self.subject(), VmView | UnmanagedVm):
+            return Wanted.of_vm(action, vm)
         if action is ChangeKind.PROMOTE and self._what_if is not None and (node := self._what_if.successor()):
             return Wanted(action, node.nodeid, label(node), node.prio)
         return super().wanted(action)
+
+    def action_act_on_all(self, value: str) -> None:
+        self.post_message(Wanted.of_all_vms(ChangeKind(value)))
+
+    def _suits_the_vm(self, action: ChangeKind) -> bool:
+        """Requests go by name, so one about an unmanaged VM could hit a managed namesake."""
+        return (action is ChangeKind.VM_ADOPT) == isinstance(self.subject(), UnmanagedVm)
 
     def commands_wanted(self) -> CommandsWanted | None:
         if isinstance(workload := self.subject(), Workload):
@@ -319,9 +336,13 @@ class PanelScreen(NodeActing):
             return False
         if action == "menu" and self._is_on(self.board.resources):
             return self.offers_commands
+        if action == "act_on_all":
+            return self.acts and self._is_on(self.board.vms) and not self._is_about_no_node
         if action in ("act", "shell"):
             is_for_vm = action == "act" and ChangeKind(str(parameters[0])) in ON_VMS
             if is_for_vm != self._is_on(self.board.vms) or self._is_on(self.board.resources):
+                return False
+            if is_for_vm and not self._suits_the_vm(ChangeKind(str(parameters[0]))):
                 return False
         return super().check_action(action, parameters)
 

@@ -11,16 +11,18 @@ from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.analysis.history.incidents.values import Clue
 from coroctl.analysis.history.values import Happening, History
 from coroctl.changes import ChangeKind
-from coroctl.control.operations import OperationRequest
+from coroctl.control.operations import OperationRequest, power_request
 from coroctl.model import NodeId, VmSummary, Wait
+from coroctl.model.vms import Unmanaged
 from coroctl.sources.corolistener.client import NoDaemon
+from coroctl.tui.offers import all_vm_offers, vm_offers
 from coroctl.tui.presenters import vms
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.view import View
 from coroctl_widgets import LiveTable
 from tests.alarms.build import NOW, SERVED, TWO, WELL
 from tests.tui.feeds import ByHand, console_of, opened, shows
-from tests.tui.fleets import VM_LIST, VM_SUMMARY
+from tests.tui.fleets import SANDBOX, UNMANAGED, VM_LIST, VM_SUMMARY
 from tests.tui.test_actions import PREFLIGHT, FakeOperator, ends, until
 
 if TYPE_CHECKING:
@@ -42,8 +44,14 @@ class Stand:
         self.feed = ByHand()
         self.operator = FakeOperator(OF_A_MACHINE)
         self.fleet = fleet
+        self.unmanaged = Unmanaged(())
+        self.summary = VM_SUMMARY
         self.console = console_of(
-            self.feed, "corosync.log", operator=self.operator if acts else None, read_vms=self._look
+            self.feed,
+            "corosync.log",
+            operator=self.operator if acts else None,
+            read_vms=self._look,
+            read_unmanaged=lambda: self.unmanaged,
         )
 
     def _look(self) -> VmList:
@@ -54,8 +62,8 @@ class Stand:
     async def open(self, pilot: Pilot[None]) -> LiveTable:
         while self.feed.publish is None:
             await pilot.pause()
-        self.feed.say(WELL._replace(vm_summary=VM_SUMMARY))
-        await pilot.pause()
+        self.feed.say(WELL._replace(vm_summary=self.summary))
+        await shows(pilot, "VMs ─")
         await pilot.press("v")
         table = pilot.app.screen.query_one("#machines", LiveTable)
         assert table.has_focus
@@ -172,7 +180,7 @@ async def test_read_only_it_has_no_actions() -> None:
     stand = Stand(acts=False)
     async with stand.console.run_test(size=(80, 24)) as pilot:
         await stand.select(pilot, "db")
-        await pilot.press("M", "F", "m", "enter", "M", "F", "m", "enter")
+        await pilot.press(*"MFduZBm", "enter", *"MFduZBm", "enter")
         await pilot.pause()
         assert isinstance(pilot.app.screen, Overview)
     assert stand.operator.looked == []
@@ -199,3 +207,66 @@ async def test_confirm_dead_is_typed() -> None:
         await pilot.press(*"node2", "enter")
         await ends(pilot, "done after 1.47 s")
     assert stand.operator.asked == [OperationRequest(ChangeKind.CONFIRM_DEAD, NodeId(2))]
+
+
+@pytest.mark.parametrize(
+    ("keys", "action", "name"),
+    [
+        ("d", ChangeKind.VM_STOP, "db"),
+        ("u", ChangeKind.VM_START, "db"),
+        ("Z", ChangeKind.VM_STOP, None),
+        ("B", ChangeKind.VM_START, None),
+        ("mZ", ChangeKind.VM_STOP, None),
+    ],
+)
+async def test_stop_and_start_are_typed(keys: str, action: ChangeKind, name: str | None) -> None:
+    stand = Stand()
+    async with stand.console.run_test(size=(80, 24)) as pilot:
+        await stand.select(pilot, "db")
+        await pilot.press(*keys)
+        await ends(pilot, "What will happen")
+        await pilot.press("y", "enter")
+        assert stand.operator.asked == []
+        await pilot.press(*(name or "all"), "enter")
+        await ends(pilot, "done after 1.47 s")
+    assert stand.operator.asked == [power_request(action, name)]
+
+
+def test_what_is_offered_follows_the_state() -> None:
+    view = View(WELL, 0.0, NOW, (), judge(WELL, ()), LinkSamples())
+    offered = {vm.name: " ".join(kind.label for kind in vm_offers(view, vm)) for vm in (*VM_LIST.vms, SANDBOX)}
+    assert offered["db"] == "Move Stop Forget"
+    assert offered["old"] == "Move Start Forget"
+    assert offered["wiki"] == "Move Stop Start Forget"
+    assert offered["sandbox"] == "Adopt"
+    assert all_vm_offers(view, VM_LIST.vms) == (ChangeKind.VM_STOP,)
+    stopped = [vm._replace(wanted="off", seen="off", stopped_with_all=True) for vm in VM_LIST.vms]
+    assert all_vm_offers(view, stopped) == (ChangeKind.VM_START,)
+
+
+async def test_the_first_vm_is_adopted_where_it_is() -> None:
+    stand = Stand(VM_LIST._replace(vms=()))
+    stand.summary = VmSummary(0, (), (), (), should_run=0)
+    stand.unmanaged = UNMANAGED
+    async with stand.console.run_test(size=(80, 24)) as pilot:
+        await stand.select(pilot, "sandbox/2")
+        await shows(pilot, "0 managed, 1 unmanaged")
+        await pilot.press("enter")
+        await shows(pilot, "it is not known whether there are unmanaged VMs on n3")
+        await pilot.press("i")
+        await ends(pilot, "What will happen")
+        await pilot.press(*"sandbox", "enter")
+        await ends(pilot, "done after 1.47 s")
+    assert stand.operator.asked == [OperationRequest(ChangeKind.VM_ADOPT, TWO, vm="sandbox", words=("sandbox", "n2"))]
+
+
+async def test_no_key_on_an_unmanaged_vm_reaches_its_managed_namesake() -> None:
+    stand = Stand()
+    stand.unmanaged = Unmanaged((SANDBOX._replace(name="db"),))
+    async with stand.console.run_test(size=(120, 40)) as pilot:
+        await stand.select(pilot, "db")
+        await shows(pilot, "running, unmanaged")
+        await pilot.press("i", "end", *"duMF")
+        await shows(pilot, "i Adopt")
+        assert isinstance(pilot.app.screen, Overview)
+    assert stand.operator.looked == []
