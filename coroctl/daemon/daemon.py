@@ -235,6 +235,9 @@ class Daemon:
         known = await asyncio.to_thread(
             state_file.load, self.paths.record, self.ready.node, self.peer_network.state_tags()
         )
+        if isinstance(known, state_file.Foreign):
+            # Before the core's first step, which may overwrite the only sign that the inventory is another cluster's.
+            await self.vm_service.set_inventory_aside()
         staged = await asyncio.to_thread(self.files.staged)
         await self.downtime_meter.begin(known.record.vote if known.record else None, is_new=self._is_new)
         run = read_run(self.paths.run_file)

@@ -12,6 +12,7 @@ import hashlib
 import io
 import tarfile
 import time
+import zlib
 from collections import defaultdict
 from functools import partial
 from pathlib import Path
@@ -221,11 +222,14 @@ class DefinitionStore:
 
     async def archive(self, vm: ManagedVm) -> Path:
         """Write the definition that the inventory has to an archive, and return its path."""
-        try:
-            definition = from_text(vm.xml)
-        except HypervisorError:
-            definition = Definition(vm.xml)  # A damaged part stays in the XML, as a comment.
-        return await self._on_disk(f"{vm.name}/archive", partial(self._files.keep, vm.name, definition))
+
+        def write() -> Path:
+            try:
+                return self._files.keep(vm.name, from_text(vm.xml))
+            except (HypervisorError, ValueError, zlib.error):
+                return self._files.keep(vm.name, Definition(vm.xml))  # A damaged part stays in the XML, as a comment.
+
+        return await self._on_disk(f"{vm.name}/archive", write)
 
     async def _metadata(self, vm: Vm) -> Metadata | None:
         return await self._driver.look(f"read {vm.name}", lambda session: libvirt_metadata.read(session, vm.uuid))

@@ -90,6 +90,42 @@ class Gone(NamedTuple):
 HypervisorEvent = DomainList | Gone
 
 
+class StopCause(Enum):
+    """Why a VM's process has ended. Except for TERMINATED, the values are libvirt's words."""
+
+    SHUTDOWN = "shutdown"
+    DESTROYED = "destroyed"
+    MIGRATED = "migrated"
+    SAVED = "saved"
+    SNAPSHOT = "from snapshot"
+    CRASHED = "crashed"
+    FAILED = "failed"
+    """QEMU has vanished, as after SIGKILL."""
+    TERMINATED = "terminated"
+    """QEMU has ended on a signal that libvirt did not send."""
+    UNKNOWN = "unknown"
+
+
+class Stopped(NamedTuple):
+    uuid: str
+    cause: StopCause
+
+
+class DiskError(NamedTuple):
+    """A guest's read or write has failed."""
+
+    uuid: str
+    alias: str
+    """libvirt's name of the device, such as "virtio-disk0"."""
+    path: str
+    """Empty for a network disk."""
+    reason: str
+
+
+Incident = Stopped | DiskError
+"""What has happened to a VM, and cannot be read from its state later."""
+
+
 class Route(NamedTuple):
     uri: str
     limit_s: float

@@ -23,13 +23,14 @@ from coroctl.daemon.hypervisor.interface import (
     HypervisorError,
     HypervisorEvent,
     HypervisorUnknown,
+    Incident,
     Route,
     State,
     Vm,
     free_mib,
 )
 from coroctl.daemon.hypervisor.libvirt_session import Session, library
-from coroctl.daemon.worker_thread import on_loop, on_thread
+from coroctl.daemon.worker_thread import Tasks, on_loop, on_thread
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
@@ -54,6 +55,8 @@ END_S = 45.0
 """libvirt waits 15 s for a qemu that is to end, and 15 s more for one that it has killed."""
 ASK_AGAIN_S = 10.0
 """Time between two requests to shut down. A guest that is still booting does not notice the power button."""
+MUTED_S = 5.0
+"""In a storm of I/O errors, libvirtd is told to send none for this time."""
 MEMORY_STEP = 0.05
 
 
@@ -81,6 +84,8 @@ class Libvirt:
         self._uri = uri
         self._report = report
         self._loop = asyncio.get_running_loop()
+        self._happened: Callable[[Incident], None] = lambda _: None
+        self._muting = Tasks()
         self._following: asyncio.Task[None] | None = None
         self._opening: asyncio.Future[Session] | None = None
         self._generation = 0
@@ -110,8 +115,9 @@ class Libvirt:
         self._calls: dict[tuple[str, bool], _Call] = {}
         """Calls by VM, and whether it is a migration: a pause does not wait for a migration."""
 
-    def begin(self) -> None:
+    def begin(self, happened: Callable[[Incident], None] = lambda _: None) -> None:
         """Connect, and reconnect whenever the connection is lost. libvirt takes 18 MiB from then on."""
+        self._happened = happened
         self._following = asyncio.create_task(self._follow())
 
     async def close(self) -> None:
@@ -119,6 +125,7 @@ class Libvirt:
         if self._following is not None:
             self._following.cancel()
             await asyncio.wait({self._following})
+        await self._muting.close()
         self._leave()
 
     def is_connected(self) -> bool:
@@ -281,10 +288,7 @@ class Libvirt:
         self._calls[key] = _Call(what, answer)  # type: ignore[arg-type]
         answer.add_done_callback(lambda _: self._calls.pop(key))
         if not await _answered(answer, deadline):
-            if session is self._session:
-                self._worn = True
-                self._connected.clear()  # the next call waits for the connection that replaces this one
-                self._changed.set()
+            self._replace(session)
             raise HypervisorUnknown(what, f"libvirtd has not answered within {timeout_s:g} s", is_pending=True)
         return answer.result()
 
@@ -333,12 +337,13 @@ class Libvirt:
         return opening.result()
 
     def _make_session(self) -> Callable[[], Session]:
-        changed, lost = (partial(on_loop, self._loop, call, self._generation) for call in (self._mark, self._end))
+        calls = (self._mark, self._end, self._pass_on, self._flooded)
+        callbacks = [partial(on_loop, self._loop, call, self._generation) for call in calls]
 
         def make() -> Session:
             virt = library()
             try:
-                return Session(self._uri, changed, lost)
+                return Session(self._uri, *callbacks)
             except virt.libvirtError as error:
                 raise HypervisorAway(libvirt_errors.away(error, self._uri)) from None
 
@@ -421,6 +426,30 @@ class Libvirt:
     def _mark(self, generation: int, uuid: str) -> None:
         if generation == self._generation:
             self._stale.add(uuid)
+            self._changed.set()
+
+    def _pass_on(self, generation: int, incident: Incident) -> None:
+        if generation == self._generation:
+            self._happened(incident)
+
+    def _flooded(self, generation: int) -> None:
+        if generation == self._generation and self._session is not None:
+            self._muting.begin(self._mute(self._session))
+
+    async def _mute(self, session: Session) -> None:
+        """Sample a storm of I/O errors. A disk that goes on failing is heard of again after the break."""
+        what = "follow I/O errors"
+        try:
+            await asyncio.shield(self._begin_thread(what, partial(_made, what, session.incidents.mute)))
+            await asyncio.sleep(MUTED_S)
+            await asyncio.shield(self._begin_thread(what, partial(_made, what, session.incidents.listen)))
+        except CoroctlError:
+            self._replace(session)  # or no I/O error might be heard again
+
+    def _replace(self, session: Session) -> None:
+        if session is self._session:
+            self._worn = True
+            self._connected.clear()  # the next call waits for the connection that replaces this one
             self._changed.set()
 
     def _end(self, generation: int, why: str) -> None:

@@ -16,11 +16,14 @@ from typing import TYPE_CHECKING, Any
 
 from coroctl.daemon.hypervisor.definition import parsed
 from coroctl.daemon.hypervisor.interface import MIGRATED, Domain, HypervisorAway, HypervisorError, Route, State
+from coroctl.daemon.hypervisor.libvirt_incidents import IncidentListener
 from coroctl.daemon.programs.child import Program, run_blocking
 from coroctl.interpreter import command
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+
+    from coroctl.daemon.hypervisor.interface import Incident
 
 _UNDEFINE_KEEP_TPM = 1 << 6
 """VIR_DOMAIN_UNDEFINE_KEEP_TPM, which libvirt refuses before 8.9."""
@@ -55,8 +58,18 @@ def _turn(libvirt: Any) -> None:
 
 
 class Session:
-    def __init__(self, uri: str, changed: Callable[[str], None], lost: Callable[[str], None]) -> None:
-        """Connect. ``changed(uuid)``: that VM has changed; ``lost(why)``: the connection has ended."""
+    def __init__(
+        self,
+        uri: str,
+        changed: Callable[[str], None],
+        lost: Callable[[str], None],
+        happened: Callable[[Incident], None] = lambda _: None,
+        flooded: Callable[[], None] = lambda: None,
+    ) -> None:
+        """Connect. ``changed(uuid)``: that VM has changed; ``lost(why)``: the connection has ended.
+
+        `happened` and `flooded` are those of `IncidentListener`.
+        """
         self._virt = library()
         self._states = _states(self._virt)
         self._reasons = _reasons(self._virt)
@@ -72,8 +85,14 @@ class Session:
         with contextlib.suppress(self._virt.libvirtError):
             self._connection.registerCloseCallback(self._closed, None)
             self._connection.setKeepAlive(KEEPALIVE_S, KEEPALIVE_TIMES)
+        self.incidents = IncidentListener(self._virt, self._connection, happened, flooded)
         lifecycle = self._virt.VIR_DOMAIN_EVENT_ID_LIFECYCLE
         self._callback = self._connection.domainEventRegisterAny(None, lifecycle, self._heard, None)
+        try:
+            self.incidents.listen()
+        except self._virt.libvirtError:
+            self.close()
+            raise
 
     def _closed(self, _connection: Any, reason: int, _: Any) -> None:
         silent = reason == self._virt.VIR_CONNECT_CLOSE_REASON_KEEPALIVE
@@ -98,6 +117,7 @@ class Session:
             self._departed.pop(uuid, None)
         elif (event, detail) == (virt.VIR_DOMAIN_EVENT_DEFINED, virt.VIR_DOMAIN_EVENT_DEFINED_RENAMED):
             self._departed.pop(uuid, None)  # or its former name would return when it is undefined
+        self.incidents.lifecycle(uuid, event, detail)
         self._changed(uuid)
 
     def _drop_departed_namesakes(self, name: str, uuid: str) -> None:
@@ -111,6 +131,7 @@ class Session:
         """End the connection once no call uses it. Callbacks would keep it open, so they are removed first."""
         ends = (
             lambda: self._connection.domainEventDeregisterAny(self._callback),
+            self.incidents.close,
             self._connection.unregisterCloseCallback,
             self._close_when_unused,
         )

@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, assert_never
 
+from coroctl.daemon.hypervisor import disk_errors, vm_stops
 from coroctl.daemon.hypervisor.definition import xml_of
 from coroctl.daemon.hypervisor.definition_store import DefinitionStore
 from coroctl.daemon.hypervisor.interface import (
@@ -22,8 +23,10 @@ from coroctl.daemon.hypervisor.interface import (
     HypervisorUnknown,
     Route,
     State,
+    Stopped,
 )
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
+from coroctl.daemon.hypervisor.passing_notices import PassingNotices
 from coroctl.daemon.hypervisor.vm_watch import VmWatch
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
@@ -37,7 +40,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.event_log.entries import Note
     from coroctl.daemon.hypervisor import interface as hypervisor
-    from coroctl.daemon.hypervisor.interface import Vm
+    from coroctl.daemon.hypervisor.interface import Incident, Vm
     from coroctl.model import NodeId
 
 AGAIN_S = 1.0
@@ -111,6 +114,8 @@ class NodeHypervisor:
         self._stop_s = stop_s
         self._store = DefinitionStore(self._driver, folder, note)
         self._watch = VmWatch(self._driver, self._store, self._tell)
+        self._notices = PassingNotices(self._tell)
+        self._stops = vm_stops.VmStops(self._own_name, note, self._notices, asyncio.get_running_loop().time)
         self._told_domains: events.Hypervisor | events.HypervisorGone | None = None
         self._told_inspection = events.Inspected(())
         self._migrating: dict[str, bool] = {}
@@ -129,7 +134,7 @@ class NodeHypervisor:
         """Connect, and stay connected. Called as soon as there may be something to do with VMs."""
         if not self._begun:
             self._begun = True
-            self._driver.begin()
+            self._driver.begin(self._happened)
 
     def give(self, command: Command) -> None:
         """Begin a command. Ends in Done or Failed, after earlier commands about the same VM."""
@@ -182,6 +187,9 @@ class NodeHypervisor:
         self._own = {vm.uuid: vm for name in self._managed if (vm := self._vms.get(name)) is not None}
         self._switch_autostart_off()
 
+    def _own_name(self, uuid: str) -> str | None:
+        return self._own[uuid].name if uuid in self._own else None
+
     def _is_managed(self, shown: hypervisor.Domain) -> bool:
         """Return True if the inventory has this very VM under this name."""
         vm = self._vms.get(shown.name)
@@ -194,6 +202,7 @@ class NodeHypervisor:
         await self._commands.close()
         await self._watch.close()
         await self._driver.close()
+        self._notices.close()
 
     def _heard(self, what: HypervisorEvent) -> None:
         before, self._last = self._last, what
@@ -205,8 +214,15 @@ class NodeHypervisor:
                 if not isinstance(before, DomainList):
                     self._switching = {uuid: task for uuid, task in self._switching.items() if not task.done()}
                     self._note("hypervisor", machines=len(domains), free_mib=free_mib)
+                self._stops.shown(domains, after_outage=isinstance(before, Gone))
                 self._switch_autostart_off()
         self._tell()
+
+    def _happened(self, incident: Incident) -> None:
+        if isinstance(incident, Stopped):
+            self._stops.stopped(incident)
+        elif (name := self._own_name(incident.uuid)) is not None:
+            disk_errors.warn(name, incident, self._notices, self._note)
 
     def _domains(self) -> tuple[hypervisor.Domain, ...]:
         return self._last.domains if isinstance(self._last, DomainList) else ()
@@ -225,7 +241,8 @@ class NodeHypervisor:
         if domains != self._told_domains:
             self._told_domains = domains
             self._post_event(domains)
-        inspection = events.Inspected((*self._stuck(), *self._watch.warnings()), self._watch.lacking)
+        warnings = (*self._stuck(), *self._notices.of(self._own), *self._watch.warnings())
+        inspection = events.Inspected(warnings, self._watch.lacking)
         if inspection != self._told_inspection:
             self._told_inspection = inspection
             self._post_event(inspection)
@@ -260,8 +277,10 @@ class NodeHypervisor:
     # Commands
 
     async def _carry_out(self, command: Command) -> None:
+        ends_a_process = command.command is VmCommand.STOP and self._stops.is_live(command.vm.uuid)
         try:
-            await self._do(command.command, command.vm)
+            with self._stops.during(command.command, command.vm.uuid):
+                await self._do(command.command, command.vm)
         except (HypervisorError, HypervisorUnknown) as error:
             if command.command in (VmCommand.START, VmCommand.MIGRATE):
                 # The VM may be given up now, or be waiting for its definition to be stored.
@@ -269,7 +288,8 @@ class NodeHypervisor:
                     await self._watch.refresh(command.vm.name)
             self._post_event(events.Failed(command.number, str(error)))
         else:
-            self._post_event(events.Done(command.number))
+            how = vm_stops.WORDS[vm_stops.cause_of(self._shown(command.vm))] if ends_a_process else ""
+            self._post_event(events.Done(command.number, how))
 
     async def _do(self, command: VmCommand, vm: ManagedVm) -> None:
         """Carry out a command, and wait until its outcome is certain."""

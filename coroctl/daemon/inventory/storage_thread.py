@@ -9,23 +9,25 @@ from __future__ import annotations
 
 import json
 import sqlite3
+import tempfile
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.event_log.database import Unusable, close_with, is_damage
 from coroctl.daemon.inventory import json_rows
-from coroctl.daemon.state.atomic_files import read, replace
+from coroctl.daemon.state.atomic_files import read, replace, sync_directory
 from coroctl.daemon.worker_thread import WorkerThread
 from coroctl.decision.vms.actions import RememberedVms, StoreOperations, StoreRememberedVms, StoreWhole
 from coroctl.decision.vms.events import Stored, StoreFailed
 from coroctl.decision.vms.inventory import EMPTY, Inventory, apply
 from coroctl.decision.vms.types import NOTHING, Operation, Position
+from coroctl.errors import CoroctlError
 from coroctl.typed_json import JsonError, parse, read_exact
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
-    from pathlib import Path
 
 
 SCHEMA = 1
@@ -187,6 +189,28 @@ class StorageThread:
             why = f"{self._folder / NOTES}: {error}; VMs that were paused on loss of quorum stay paused"
             kept = kept._replace(remembered_problem=why)
         return kept
+
+    def set_aside(self) -> Path | None:
+        """Move the replica and the notes to a new folder, and return it; None if there are none. Blocks.
+
+        Call it before `load`. Raises CoroctlError: a node must not join with a replica that may look like the newest.
+        """
+        try:
+            # SQLite's journal belongs to its database, which may be inconsistent without it.
+            files = [path for name in (REPLICA, f"{REPLICA}-journal", NOTES) if (path := self._folder / name).exists()]
+            if not files:
+                return None
+            aside = Path(tempfile.mkdtemp(prefix="other-cluster-", dir=self._folder))
+            for path in files:
+                path.rename(aside / path.name)
+            sync_directory(aside)
+            sync_directory(self._folder)
+        except OSError as error:
+            raise CoroctlError(
+                f"the VM inventory in {self._folder} belongs to another cluster, and cannot be set aside"
+                f" ({error.strerror}); move {REPLICA} and {NOTES} elsewhere"
+            ) from None
+        return aside
 
     def submit(self, what: Write) -> None:
         """Have it written and fsynced. Returns at once."""

@@ -77,6 +77,11 @@ class VmService:
         adapters = VmAdapters(self._storage, pull, reporter, self._hypervisor, self._fencing)
         self.core_loop = VmCoreLoop(node, adapters, post_event)
 
+    async def set_inventory_aside(self) -> None:
+        """Before `begin`: keep another cluster's inventory from replacing this one's. Raises CoroctlError."""
+        if folder := await asyncio.to_thread(self._storage.set_aside):
+            self._note("inventory-set-aside", folder=str(folder))
+
     async def begin(self, state: State, *, lost: bool) -> None:
         """Load what the former incarnation has stored. `lost`: this node's disk was replaced, or its state damaged."""
         kept = await asyncio.to_thread(self._storage.load)

@@ -37,6 +37,10 @@ class Loaded(NamedTuple):
     """One line for the operator; empty if all is well."""
 
 
+class Foreign(Loaded):
+    """The file is whole, and was written in a cluster with another name or key."""
+
+
 def load(path: Path, node: NodeId, clusters: Collection[str]) -> Loaded:
     """Read the state file of `node`; `clusters` are the tags that its cluster may have.
 
@@ -50,11 +54,12 @@ def load(path: Path, node: NodeId, clusters: Collection[str]) -> Loaded:
         return Loaded(None, f"{path} cannot be read: {error.strerror}")
     except ValueError as error:
         return Loaded(None, f"{path}: {error}; this node asks its peers before it votes")
+    # First, because a host from another cluster mostly has another node ID, too.
+    if cluster and cluster not in clusters:
+        return Foreign(None, f"{path} is the state of another cluster: this node asks its peers")
     if owner != node:
         why = f"{path} is the state of node {owner}, and this is node {node}: was the disk cloned, or the id changed?"
         return Loaded(None, why)
-    if cluster and cluster not in clusters:
-        return Loaded(None, f"{path} is the state of another cluster: this node asks its peers")
     return Loaded(record)
 
 

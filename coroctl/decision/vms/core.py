@@ -115,8 +115,8 @@ def absorb(ctx: VmStepContext, event: Event) -> None:  # noqa: C901  (one line a
             local_vms.gone(ctx)
         case Inspected(warnings, lacking):
             ctx.local = ctx.local._replace(warnings=warnings, lacks=hosts.digests(lacking))
-        case Done(number):
-            local_vms.ended(ctx, number, None)
+        case Done(number, detail):
+            local_vms.ended(ctx, number, None, detail)
         case Failed(number, why):
             replication.pull_failed(ctx, number)
             requests.read_failed(ctx, number, why)

@@ -70,6 +70,8 @@ class Done(NamedTuple):
     """A command to the hypervisor has succeeded. The Hypervisor event that shows the result has come before."""
 
     number: int
+    detail: str = ""
+    """For the log: how a STOP has ended the VM."""
 
 
 class Failed(NamedTuple):

@@ -12,7 +12,7 @@ from coroctl.decision.vms.events import Done, Failed, Hypervisor
 from coroctl.decision.vms.types import ManagedVm, Seen
 from coroctl.model import NodeId
 from tests.daemon.hypervisor.optional_libvirt import libvirt, needs_libvirt
-from tests.daemon.hypervisor.test_node_hypervisor import TEST_UUID, URI, UUID, XML, connected, ordered
+from tests.daemon.hypervisor.test_node_hypervisor import TEST_UUID, URI, UUID, XML, connected, done, ordered
 
 pytestmark = [pytest.mark.thorough, needs_libvirt]
 
@@ -106,7 +106,7 @@ async def test_a_renamed_vm_gets_the_commands_even_if_another_has_taken_its_name
             (VmCommand.RESUME, Seen.RUNNING),
             (VmCommand.STOP, Seen.OFF),
         ):
-            assert await ordered(side, received, command, VM) == Done(7)
+            assert await ordered(side, received, command, VM) == done(command)
             assert (received.seen("new"), received.seen("vm1"), renamed.autostart()) == (seen, Seen.OFF, 0)
         assert await ordered(side, received, VmCommand.DESTROY, VM) == Done(7)
         assert list(shown(received)) == ["vm1"]
@@ -120,7 +120,7 @@ async def test_an_undefined_vm_is_transient_until_it_gets_the_inventorys_definit
         virsh.lookupByName("vm1").undefine()
         await received.until(lambda: shown(received)["vm1"].transient)
         stored = VM._replace(xml=VM.xml.replace("</name>", "</name><title>stored</title>"))
-        assert await ordered(side, received, command, stored) == Done(7)
+        assert await ordered(side, received, command, stored) == done(command)
         assert not shown(received)["vm1"].transient
         assert "stored" in virsh.lookupByName("vm1").XMLDesc(libvirt.VIR_DOMAIN_XML_INACTIVE)
 

@@ -40,6 +40,12 @@ XML = (
     f"<domain type='test'><name>{{}}</name><uuid>{UUID}</uuid><memory>32768</memory><os><type>hvm</type></os></domain>"
 )
 T = TypeVar("T")
+SHUT_DOWN = Done(7, "the guest shut down")
+
+
+def done(command: VmCommand) -> Done:
+    """Return how a command ends that finds its VM running."""
+    return SHUT_DOWN if command is VmCommand.STOP else Done(7)
 
 
 class Received:
@@ -134,7 +140,7 @@ async def test_undefine_removes_only_a_vm_that_is_off(vm1: ManagedVm) -> None:
         assert await ordered(side, received, VmCommand.START, vm1) == Done(7)
         assert isinstance(await ordered(side, received, VmCommand.UNDEFINE, vm1), Failed)
         assert received.seen("vm1") is Seen.RUNNING
-        assert await ordered(side, received, VmCommand.STOP, vm1) == Done(7)
+        assert await ordered(side, received, VmCommand.STOP, vm1) == SHUT_DOWN
         assert await ordered(side, received, VmCommand.UNDEFINE, vm1) == Done(7)
         assert received.seen("vm1") is None
 
@@ -165,7 +171,7 @@ async def test_an_order_is_carried_out_and_shown_before_its_end(vm1: ManagedVm) 
             (VmCommand.RESUME, Seen.RUNNING),
             (VmCommand.STOP, Seen.OFF),
         ):
-            assert await ordered(side, received, command, vm1) == Done(7)
+            assert await ordered(side, received, command, vm1) == done(command)
             assert received.seen("vm1") is seen
 
 
@@ -373,7 +379,7 @@ async def test_state_that_cannot_be_copied_is_a_warning_before_the_adoption(
         nvram.unlink()
         (warning,) = await side.own_warnings("vm1")
         assert warning.endswith(f"there is no regular file at {nvram}")
-        assert await ordered(side, received, VmCommand.STOP, with_nvram) == Done(7)
+        assert await ordered(side, received, VmCommand.STOP, with_nvram) == SHUT_DOWN
         assert await side.own_warnings("vm1") == ()
 
 

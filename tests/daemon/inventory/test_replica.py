@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import sqlite3
 import zlib
 from typing import TYPE_CHECKING
@@ -34,6 +35,7 @@ from coroctl.decision.vms.types import (
     Stop,
     Wanted,
 )
+from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 from coroctl.typed_json import JsonError
 
@@ -237,6 +239,32 @@ async def test_a_store_that_fails_says_so_and_the_next_one_may_succeed(tmp_path:
     keeper.submit(StoreWhole(2, folded(LIFE)))
     assert await asyncio.wait_for(received.get(), 100) == Stored(2)
     keeper.close()
+
+
+def test_another_clusters_files_are_set_aside_and_never_overwritten(tmp_path: Path) -> None:
+    storage = StorageThread(tmp_path, lambda _: None)
+    assert storage.set_aside() is None
+    inventories = [folded(LIFE[:2]), folded(LIFE)]
+    folders = []
+    for inventory in inventories:
+        with contextlib.closing(Database(tmp_path / REPLICA)) as database:
+            database.replace(inventory)
+        (tmp_path / NOTES).write_text('{"managed": ["a"], "paused": []}')
+        folders.append(storage.set_aside())
+        assert storage.load() == storage_thread.Kept()
+    kept = [StorageThread(folder, lambda _: None).load() for folder in folders]
+    assert kept == [storage_thread.Kept(inventory, RememberedVms(frozenset({"a"}))) for inventory in inventories]
+
+
+def test_a_replica_that_cannot_be_set_aside_is_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def full(**_: object) -> str:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    (tmp_path / REPLICA).touch()
+    monkeypatch.setattr(storage_thread.tempfile, "mkdtemp", full)
+    with pytest.raises(CoroctlError, match=r"cannot be set aside \(No space left on device\)"):
+        StorageThread(tmp_path, lambda _: None).set_aside()
+    assert (tmp_path / REPLICA).exists()
 
 
 @pytest.mark.parametrize("text", ["[]", "[" * 100_000], ids=["no object", "deep"])

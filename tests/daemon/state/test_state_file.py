@@ -378,6 +378,19 @@ def test_the_state_of_another_cluster_is_not_this_nodes(tmp_path: Path) -> None:
     assert store.load(path, NODE, ("new key", "mine")).record == RECORD
 
 
+def test_only_a_whole_file_with_another_tag_is_foreign(tmp_path: Path) -> None:
+    """A foreign state costs the node its replica of the VM inventory."""
+    path = tmp_path / "state.json"
+    other_node = NodeId(NODE + 1)
+    assert not isinstance(store.load(path, NODE, ("other",)), store.Foreign)
+    StateFile(path, NODE).write(RECORD)
+    assert isinstance(store.load(path, NODE, ("other",)), store.Foreign)
+    assert isinstance(store.load(path, other_node, ("other",)), store.Foreign)
+    assert not isinstance(store.load(path, other_node, ("mine",)), store.Foreign)
+    path.write_bytes(path.read_bytes()[:50])
+    assert not isinstance(store.load(path, NODE, ("other",)), store.Foreign)
+
+
 async def test_after_a_change_of_the_key_the_state_is_still_this_clusters(tmp_path: Path) -> None:
     events: asyncio.Queue[Stored | StoreFailed] = asyncio.Queue()
     path, marks = tmp_path / "state.json", ["old key"]

@@ -17,7 +17,16 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.daemon.hypervisor import libvirt_driver
-from coroctl.daemon.hypervisor.interface import DomainList, Gone, HypervisorError, HypervisorUnknown, Route, State
+from coroctl.daemon.hypervisor.interface import (
+    DomainList,
+    Gone,
+    HypervisorError,
+    HypervisorUnknown,
+    Route,
+    State,
+    StopCause,
+    Stopped,
+)
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
 from coroctl.daemon.hypervisor.node_hypervisor import NodeHypervisor, domain
 from coroctl.decision.vms import events
@@ -33,7 +42,7 @@ from tests.safety import must_hold
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
 
-    from coroctl.daemon.hypervisor.interface import HypervisorEvent
+    from coroctl.daemon.hypervisor.interface import HypervisorEvent, Incident
     from coroctl.daemon.status.event_details import Value
     from coroctl.decision.vms.types import Domain
 
@@ -52,7 +61,12 @@ class Node:
         self.told: list[HypervisorEvent] = []
         self._changed = asyncio.Event()
         self.hypervisor = Libvirt(self._tell)
-        self.hypervisor.begin()
+        self.incidents: list[Incident] = []
+        self.hypervisor.begin(self._happened)
+
+    def _happened(self, incident: Incident) -> None:
+        self.incidents.append(incident)
+        self._changed.set()
 
     def _tell(self, told: HypervisorEvent) -> None:
         self.told.append(told)
@@ -150,11 +164,55 @@ async def test_a_managed_save_is_restored() -> None:
         assert not WRITTEN.read_bytes().startswith(b"00000001\n")
 
 
-async def test_a_killed_qemu_is_an_event() -> None:
+@pytest.mark.parametrize(
+    ("sent", "cause"), [(signal.SIGKILL, StopCause.FAILED), (signal.SIGTERM, StopCause.TERMINATED)]
+)
+async def test_a_killed_qemu_is_an_event(sent: signal.Signals, cause: StopCause) -> None:
     async with running() as node:
-        os.kill(qemu(), signal.SIGKILL)
-        await node.until(lambda: node.state() is State.OFF)
+        os.kill(qemu(), sent)
+        await node.until(lambda: node.state() is State.OFF and bool(node.incidents))
+        assert node.incidents == [Stopped(UUID, cause)]
         await node.hypervisor.start(VM)
+
+
+READER = """<domain type='qemu'><name>reader</name><uuid>{uuid}</uuid><memory unit='MiB'>16</memory>
+<os><type arch='x86_64'>hvm</type></os><devices><disk type='network'><driver name='qemu' type='raw'/>
+<source protocol='nbd'><host transport='unix' socket='{socket}'/></source><target dev='vda' bus='virtio'/></disk>
+</devices></domain>"""
+READ_FOR_EVER = bytes.fromhex("b80102 bb0080 b90200 ba8000 cd13 ebf0").ljust(510, b"\0") + b"\x55\xaa"
+"""A boot sector that has the BIOS read the next sector, again and again."""
+
+
+async def test_io_errors_are_heard_through_a_storm(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The server of the guest's disk dies, and the VM still counts as running."""
+    monkeypatch.setattr(libvirt_driver, "MUTED_S", 1.0)
+    image = tmp_path / "reader.raw"
+    image.write_bytes(READ_FOR_EVER.ljust(1 << 20, b"\0"))
+    socket = Path("/run/reader.sock")
+    reader = ManagedVm("reader", str(uuid.uuid4()), "", NodeId(1))
+    server = await asyncio.create_subprocess_exec("qemu-nbd", "-t", "-f", "raw", "-k", socket, image, umask=0)
+
+    def reads() -> int:
+        statistics = subprocess.run(["virsh", "domblkstat", "reader", "vda"], check=True, capture_output=True)
+        return int(statistics.stdout.split()[2])
+
+    async with running() as node:
+        try:
+            until(socket.exists, 60, "the server to listen")
+            await node.hypervisor.define(reader, READER.format(uuid=reader.uuid, socket=socket))
+            await node.hypervisor.start(reader)
+            until(lambda: reads() > 10, 60, "the guest to read")
+            server.kill()
+            await node.until(lambda: len(node.incidents) >= 3)
+            assert {incident[:3] for incident in node.incidents} == {(reader.uuid, "virtio-disk0", "")}
+            assert await node.hypervisor.settled(reader) is State.RUNNING
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                server.kill()
+            await server.wait()
+            socket.unlink(missing_ok=True)
+            await node.hypervisor.destroy(reader)
+            await node.hypervisor.undefine(reader)
 
 
 async def test_a_killed_libvirtd_leaves_machines_and_count_alone() -> None:

@@ -362,7 +362,7 @@ def gone(ctx: VmStepContext) -> None:
     ctx.local = ctx.local._replace(domains=None, free_mib=UNKNOWN_COUNT)
 
 
-def ended(ctx: VmStepContext, number: int, why: str | None) -> None:
+def ended(ctx: VmStepContext, number: int, why: str | None, detail: str = "") -> None:
     """Record the end of a command. `why`: the reason of a failure; None: the command has succeeded."""
     local = ctx.local
     found = next((name for name, one in local.commands.items() if one[0] == number), None)
@@ -372,7 +372,7 @@ def ended(ctx: VmStepContext, number: int, why: str | None) -> None:
     rest = {name: one for name, one in local.commands.items() if name != found}
     ctx.local = local._replace(commands=rest)
     if why is None:
-        ctx.log(ENDED[command], found)
+        ctx.log(ENDED[command], found, detail=detail)
         ctx.over(Alarm.COMMAND, found)
         if command is VmCommand.START:
             started(ctx, found)

@@ -1,0 +1,101 @@
+"""Turns libvirt's events into incidents: why a VM's process has ended, and which of its disks has failed.
+
+The callbacks run on libvirt's event thread. The other methods block, and raise libvirt's own errors.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from typing import TYPE_CHECKING, Any
+
+from coroctl.daemon.hypervisor.interface import DiskError, StopCause, Stopped
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.daemon.hypervisor.interface import Incident
+
+WINDOW_S = 1.0
+"""Within this time, only the first error of each disk is passed on."""
+STORM = 50
+"""So many I/O errors within the window are a storm. Each costs time that the daemon needs for its lease."""
+
+
+class IncidentListener:
+    """Belongs to one connection. `flooded` is called in a storm of I/O errors, and should have it muted for a while."""
+
+    def __init__(
+        self, virt: Any, connection: Any, happened: Callable[[Incident], None], flooded: Callable[[], None]
+    ) -> None:
+        self._virt = virt
+        self._connection = connection
+        self._happened = happened
+        self._flooded = flooded
+        self._causes = _causes(virt)
+        self._shutdowns: dict[str, int] = {}
+        """For each VM that is ending, libvirt's detail that says who has asked for that."""
+        self._window_ends = 0.0
+        self._errors = 0
+        self._failed_disks: set[tuple[str, str]] = set()
+        self._registering = threading.Lock()
+        self._callback: int | None = None
+        self._is_closed = False
+
+    def lifecycle(self, uuid: str, event: int, detail: int) -> None:
+        virt = self._virt
+        if event == virt.VIR_DOMAIN_EVENT_SHUTDOWN:
+            # The first one counts: after a guest's own shutdown, libvirt ends QEMU with a signal.
+            self._shutdowns.setdefault(uuid, detail)
+        elif event == virt.VIR_DOMAIN_EVENT_STOPPED:
+            cause = self._causes.get(detail, StopCause.UNKNOWN)
+            # QEMU ends in good order on SIGTERM, and libvirt calls that a shutdown, too.
+            by_signal = self._shutdowns.pop(uuid, None) == virt.VIR_DOMAIN_EVENT_SHUTDOWN_HOST
+            self._happened(Stopped(uuid, StopCause.TERMINATED if by_signal and cause is StopCause.SHUTDOWN else cause))
+        elif event in (virt.VIR_DOMAIN_EVENT_STARTED, virt.VIR_DOMAIN_EVENT_RESUMED):
+            self._shutdowns.pop(uuid, None)  # A reboot may begin with a shutdown.
+
+    def listen(self) -> None:
+        """Have libvirtd send I/O errors."""
+        with self._registering:
+            # A callback that is registered after `close` would keep the connection open for ever.
+            if self._callback is None and not self._is_closed:
+                kind = self._virt.VIR_DOMAIN_EVENT_ID_IO_ERROR_REASON
+                self._callback = self._connection.domainEventRegisterAny(None, kind, self._io_error, None)
+
+    def mute(self) -> None:
+        with self._registering:
+            if self._callback is not None:
+                self._connection.domainEventDeregisterAny(self._callback)
+                self._callback = None
+
+    def close(self) -> None:
+        self._is_closed = True
+        self.mute()
+
+    def _io_error(self, _connection: Any, domain: Any, *details: Any) -> None:
+        path, alias, _action, reason, _opaque = details
+        now = time.monotonic()
+        if now >= self._window_ends:
+            self._window_ends = now + WINDOW_S
+            self._errors = 0
+            self._failed_disks.clear()
+        uuid = domain.UUIDString()
+        if (uuid, alias) not in self._failed_disks:
+            self._failed_disks.add((uuid, alias))
+            self._happened(DiskError(uuid, alias or "", path or "", reason or ""))
+        self._errors += 1
+        if self._errors == STORM:
+            self._flooded()
+
+
+def _causes(virt: Any) -> dict[int, StopCause]:
+    return {
+        virt.VIR_DOMAIN_EVENT_STOPPED_SHUTDOWN: StopCause.SHUTDOWN,
+        virt.VIR_DOMAIN_EVENT_STOPPED_DESTROYED: StopCause.DESTROYED,
+        virt.VIR_DOMAIN_EVENT_STOPPED_CRASHED: StopCause.CRASHED,
+        virt.VIR_DOMAIN_EVENT_STOPPED_MIGRATED: StopCause.MIGRATED,
+        virt.VIR_DOMAIN_EVENT_STOPPED_SAVED: StopCause.SAVED,
+        virt.VIR_DOMAIN_EVENT_STOPPED_FAILED: StopCause.FAILED,
+        virt.VIR_DOMAIN_EVENT_STOPPED_FROM_SNAPSHOT: StopCause.SNAPSHOT,
+    }
