@@ -13,17 +13,12 @@ if TYPE_CHECKING:
 
 QUIET_S = 600.0
 """The warning ends when the disk has had no error for this time."""
-UNSPECIFIED = "a read or write failed"
-REASONS = {"enospc": "no space left", "": UNSPECIFIED, "other": UNSPECIFIED, "message": UNSPECIFIED}
-"""By libvirt's word. It tells only a full disk from the other errors."""
 
 
 def warn(name: str, error: DiskError, notices: PassingNotices, note: Note) -> None:
     """Raise or prolong the warning about a disk of the VM `name`. Only its beginning is logged."""
-    # The path comes last, because a heartbeat may cut the text off.
-    text = f"I/O errors on its disk {error.alias} ({REASONS.get(error.reason, error.reason)}); check "
-    text += error.path or "the disk's storage"
-    subject = f"disk {error.alias}"
+    text = f"its disk {error.disk or error.node} fails ({error.reason}); check that disk's storage"
+    subject = f"disk {error.node}"
     if not notices.stands(error.uuid, subject):
         note("machine-io-error", machine=name, text=text)
     notices.renew(error.uuid, subject, Notice(name, text), QUIET_S)

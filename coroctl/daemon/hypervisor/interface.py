@@ -115,11 +115,12 @@ class DiskError(NamedTuple):
     """A guest's read or write has failed."""
 
     uuid: str
-    alias: str
-    """libvirt's name of the device, such as "virtio-disk0"."""
-    path: str
-    """Empty for a network disk."""
+    node: str
+    """QEMU's name of the disk's image, such as "libvirt-1-format"."""
     reason: str
+    """Such as "No space left on device"."""
+    disk: str = ""
+    """The disk's name in the definition, such as "vda"; empty if it is not known."""
 
 
 Incident = Stopped | DiskError

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from coroctl.daemon.hypervisor import libvirt_errors
 from coroctl.daemon.hypervisor.interface import (
+    DiskError,
     Domain,
     DomainList,
     Gone,
@@ -29,6 +30,7 @@ from coroctl.daemon.hypervisor.interface import (
     Vm,
     free_mib,
 )
+from coroctl.daemon.hypervisor.libvirt_incidents import disk_name
 from coroctl.daemon.hypervisor.libvirt_session import Session, library
 from coroctl.daemon.worker_thread import Tasks, on_loop, on_thread
 from coroctl.errors import CoroctlError
@@ -85,7 +87,9 @@ class Libvirt:
         self._report = report
         self._loop = asyncio.get_running_loop()
         self._happened: Callable[[Incident], None] = lambda _: None
-        self._muting = Tasks()
+        self._tasks = Tasks()
+        self._naming: set[DiskError] = set()
+        """The errors whose disks are being looked up."""
         self._following: asyncio.Task[None] | None = None
         self._opening: asyncio.Future[Session] | None = None
         self._generation = 0
@@ -125,7 +129,7 @@ class Libvirt:
         if self._following is not None:
             self._following.cancel()
             await asyncio.wait({self._following})
-        await self._muting.close()
+        await self._tasks.close()
         self._leave()
 
     def is_connected(self) -> bool:
@@ -429,12 +433,25 @@ class Libvirt:
             self._changed.set()
 
     def _pass_on(self, generation: int, incident: Incident) -> None:
-        if generation == self._generation:
+        if generation != self._generation:
+            return
+        if not isinstance(incident, DiskError):
             self._happened(incident)
+        elif incident not in self._naming:
+            self._naming.add(incident)
+            self._tasks.begin(self._name_disk(incident))
+
+    async def _name_disk(self, error: DiskError) -> None:
+        disk = ""
+        with contextlib.suppress(HypervisorError, HypervisorUnknown):  # The error counts even without a name.
+            live_xml = await self.look("name a disk", lambda session: session.need(error.uuid).XMLDesc())
+            disk = disk_name(live_xml, error.node)
+        self._naming.discard(error)
+        self._happened(error._replace(disk=disk))
 
     def _flooded(self, generation: int) -> None:
         if generation == self._generation and self._session is not None:
-            self._muting.begin(self._mute(self._session))
+            self._tasks.begin(self._mute(self._session))
 
     async def _mute(self, session: Session) -> None:
         """Sample a storm of I/O errors. A disk that goes on failing is heard of again after the break."""

@@ -1,14 +1,21 @@
 """Turns libvirt's events into incidents: why a VM's process has ended, and which of its disks has failed.
 
 The callbacks run on libvirt's event thread. The other methods block, and raise libvirt's own errors.
+
+I/O errors are taken from QEMU's own event, which libvirt passes on. libvirt's IO_ERROR_REASON must not be registered:
+libvirtd 9.0 cannot encode it for a disk without a path, such as NBD's default export, and spends so long on each
+attempt that a guest which keeps trying stops it from answering at all. That event also lacks the reason.
 """
 
 from __future__ import annotations
 
+import json
 import threading
 import time
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from coroctl.daemon.hypervisor.definition import parsed
 from coroctl.daemon.hypervisor.interface import DiskError, StopCause, Stopped
 
 if TYPE_CHECKING:
@@ -29,6 +36,7 @@ class IncidentListener:
         self, virt: Any, connection: Any, happened: Callable[[Incident], None], flooded: Callable[[], None]
     ) -> None:
         self._virt = virt
+        self._qemu = import_module("libvirt_qemu")  # a part of libvirt-python
         self._connection = connection
         self._happened = happened
         self._flooded = flooded
@@ -59,34 +67,50 @@ class IncidentListener:
         """Have libvirtd send I/O errors."""
         with self._registering:
             # A callback that is registered after `close` would keep the connection open for ever.
-            if self._callback is None and not self._is_closed:
-                kind = self._virt.VIR_DOMAIN_EVENT_ID_IO_ERROR_REASON
-                self._callback = self._connection.domainEventRegisterAny(None, kind, self._io_error, None)
+            if self._callback is not None or self._is_closed:
+                return
+            try:
+                register = self._qemu.qemuMonitorEventRegister
+                self._callback = register(self._connection, None, "BLOCK_IO_ERROR", self._io_error, None)
+            except self._virt.libvirtError as error:
+                if error.get_error_code() != self._virt.VIR_ERR_NO_SUPPORT:  # a driver without QEMU
+                    raise
 
     def mute(self) -> None:
         with self._registering:
             if self._callback is not None:
-                self._connection.domainEventDeregisterAny(self._callback)
+                self._qemu.qemuMonitorEventDeregister(self._connection, self._callback)
                 self._callback = None
 
     def close(self) -> None:
         self._is_closed = True
         self.mute()
 
-    def _io_error(self, _connection: Any, domain: Any, *details: Any) -> None:
-        path, alias, _action, reason, _opaque = details
+    def _io_error(self, _connection: Any, domain: Any, *event: Any) -> None:
+        _name, _seconds, _microseconds, text, _opaque = event
+        details = json.loads(text)
+        node = details.get("node-name") or details.get("device", "")
         now = time.monotonic()
         if now >= self._window_ends:
             self._window_ends = now + WINDOW_S
             self._errors = 0
             self._failed_disks.clear()
         uuid = domain.UUIDString()
-        if (uuid, alias) not in self._failed_disks:
-            self._failed_disks.add((uuid, alias))
-            self._happened(DiskError(uuid, alias or "", path or "", reason or ""))
+        if (uuid, node) not in self._failed_disks:
+            self._failed_disks.add((uuid, node))
+            self._happened(DiskError(uuid, node, details.get("reason", "no reason given")))
         self._errors += 1
         if self._errors == STORM:
             self._flooded()
+
+
+def disk_name(live_xml: str, node: str) -> str:
+    """Return the target of the disk whose image QEMU calls "libvirt-INDEX-..."; empty if there is none."""
+    for disk in parsed(live_xml).iterfind("devices/disk"):
+        target = disk.find("target")
+        if target is not None and any(node.startswith(f"libvirt-{part.get('index')}-") for part in disk.iter()):
+            return target.get("dev", "")
+    return ""
 
 
 def _causes(virt: Any) -> dict[int, StopCause]:

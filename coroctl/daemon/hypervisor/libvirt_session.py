@@ -40,6 +40,7 @@ def library() -> Any:
             run_blocking(Program(command("libvirt")), None)
     try:
         import libvirt
+        import libvirt_qemu  # noqa: F401 - IncidentListener needs it, and its absence is reported here
     except ImportError as error:
         install = f"pip install libvirt-python with {sys.executable}, or python3-libvirt if it is for that Python"
         raise HypervisorAway(f"libvirt-python is not installed: {install} ({error})") from None

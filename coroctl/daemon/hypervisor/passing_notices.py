@@ -20,7 +20,7 @@ class PassingNotices:
         self._timers: dict[tuple[str, str], asyncio.TimerHandle] = {}
 
     def of(self, uuids: Container[str]) -> list[Notice]:
-        return sorted(notice for (uuid, _), notice in self._notices.items() if uuid in uuids)
+        return [notice for (uuid, _), notice in self._notices.items() if uuid in uuids]
 
     def stands(self, uuid: str, subject: str) -> bool:
         return (uuid, subject) in self._notices

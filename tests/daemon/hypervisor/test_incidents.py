@@ -6,7 +6,6 @@ The events that only QEMU causes are given as libvirt sends them; tests/on_node/
 from __future__ import annotations
 
 import asyncio
-import threading
 
 import pytest
 
@@ -15,8 +14,9 @@ from coroctl.daemon.hypervisor.interface import DiskError, Domain, HypervisorErr
 from coroctl.daemon.hypervisor.passing_notices import PassingNotices
 from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.events import Done, Inspected
+from coroctl.lab.host.run import until
 from tests.daemon.hypervisor.optional_libvirt import libvirt, needs_libvirt
-from tests.daemon.hypervisor.test_identity import NAMESAKE, OTHER_UUID, VM, owning, virsh
+from tests.daemon.hypervisor.test_identity import OTHER_UUID, VM, owning, virsh
 from tests.daemon.hypervisor.test_node_hypervisor import UUID, Received, ordered
 
 __all__ = ["virsh"]
@@ -145,38 +145,52 @@ async def test_io_errors_are_one_warning_for_each_disk_until_they_cease(virsh, m
     monkeypatch.setattr(disk_errors, "QUIET_S", 0.01)
     async with owning() as (side, received):
         for _ in range(3):
-            side._happened(DiskError(UUID, "virtio-disk0", "/srv/vm1.qcow2", "enospc"))
-            side._happened(DiskError(UUID, "virtio-disk1", "", ""))
-            side._happened(DiskError(OTHER_UUID, "virtio-disk2", "", ""))
+            side._happened(DiskError(UUID, "libvirt-1-format", "No space left on device", "vda"))
+            side._happened(DiskError(UUID, "libvirt-2-format", "Input/output error"))
+            side._happened(DiskError(OTHER_UUID, "libvirt-3-format", "Input/output error"))
         assert warnings(received) == [
-            "vm1: I/O errors on its disk virtio-disk0 (no space left); check /srv/vm1.qcow2",
-            "vm1: I/O errors on its disk virtio-disk1 (a read or write failed); check the disk's storage",
+            "vm1: its disk vda fails (No space left on device); check that disk's storage",
+            "vm1: its disk libvirt-2-format fails (Input/output error); check that disk's storage",
         ]
         assert [note.split()[0] for note in logged(received)] == ["machine-io-error"] * 2
         await received.until(lambda: not warnings(received))
 
 
 async def test_a_storm_of_io_errors_is_sampled(virsh, monkeypatch):
+    calls = []
+    callbacks = []
+
+    def register(_connection, _domain, event, callback, _opaque):
+        calls.append(event)
+        callbacks.append(callback)
+        return len(callbacks)
+
+    def deregister(_connection, number):
+        calls.append(number)
+
+    monkeypatch.setattr("libvirt_qemu.qemuMonitorEventRegister", register)
+    monkeypatch.setattr("libvirt_qemu.qemuMonitorEventDeregister", deregister)
     monkeypatch.setattr(libvirt_driver, "MUTED_S", 0.01)
     monkeypatch.setattr(libvirt_incidents, "WINDOW_S", 1000)
-    domain = virsh.defineXML(NAMESAKE)
+    domain = virsh.defineXML(VM.xml)
+    details = '{"device": "", "node-name": "libvirt-1-format", "reason": "Input/output error", "action": "report"}'
     async with owning() as (side, _):
-        listener = side._driver._session.incidents
         incidents = []
-        registrations = []
-        listens_again = threading.Event()
-        listen = listener.listen
-
-        def listen_again():
-            registrations.append(listener._callback is not None)
-            listen()
-            registrations.append(listener._callback is not None)
-            listens_again.set()
-
-        monkeypatch.setattr(listener, "listen", listen_again)
         monkeypatch.setattr(side._driver, "_happened", incidents.append)
         for _ in range(1000):
-            listener._io_error(None, domain, None, "virtio-disk0", libvirt.VIR_DOMAIN_EVENT_IO_ERROR_REPORT, "", None)
-        assert await asyncio.to_thread(listens_again.wait, 100)
-        assert incidents == [DiskError(OTHER_UUID, "virtio-disk0", "", "")]
-        assert registrations == [False, True]
+            callbacks[0](None, domain, "BLOCK_IO_ERROR", 0, 0, details, None)
+        await asyncio.to_thread(until, lambda: len(calls) >= 3 and bool(incidents), 100, "the break to end")
+        assert incidents == [DiskError(UUID, "libvirt-1-format", "Input/output error")]
+        assert calls == ["BLOCK_IO_ERROR", 1, "BLOCK_IO_ERROR"]
+
+
+@pytest.mark.parametrize(
+    ("node", "disk"),
+    [("libvirt-1-format", "vdb"), ("libvirt-12-storage", "vda"), ("libvirt-3-format", "vda"), ("pflash0", "")],
+)
+def test_a_disk_is_named_by_the_index_of_its_image(node, disk):
+    xml = """<domain><devices>
+      <disk><source file='/a' index='12'/><backingStore index='3'/><target dev='vda'/></disk>
+      <disk><source protocol='nbd' index='1'/><target dev='vdb'/></disk>
+    </devices></domain>"""
+    assert libvirt_incidents.disk_name(xml, node) == disk

@@ -18,6 +18,7 @@ import pytest
 
 from coroctl.daemon.hypervisor import libvirt_driver
 from coroctl.daemon.hypervisor.interface import (
+    DiskError,
     DomainList,
     Gone,
     HypervisorError,
@@ -184,7 +185,7 @@ READ_FOR_EVER = bytes.fromhex("b80102 bb0080 b90200 ba8000 cd13 ebf0").ljust(510
 
 
 async def test_io_errors_are_heard_through_a_storm(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The server of the guest's disk dies, and the VM still counts as running."""
+    """The server of the guest's disk dies, and the VM still counts as running. The export has no name on purpose."""
     monkeypatch.setattr(libvirt_driver, "MUTED_S", 1.0)
     image = tmp_path / "reader.raw"
     image.write_bytes(READ_FOR_EVER.ljust(1 << 20, b"\0"))
@@ -204,7 +205,7 @@ async def test_io_errors_are_heard_through_a_storm(tmp_path: Path, monkeypatch: 
             until(lambda: reads() > 10, 60, "the guest to read")
             server.kill()
             await node.until(lambda: len(node.incidents) >= 3)
-            assert {incident[:3] for incident in node.incidents} == {(reader.uuid, "virtio-disk0", "")}
+            assert set(node.incidents) == {DiskError(reader.uuid, "libvirt-1-format", "Input/output error", "vda")}
             assert await node.hypervisor.settled(reader) is State.RUNNING
         finally:
             with contextlib.suppress(ProcessLookupError):
