@@ -83,9 +83,10 @@ class VmCoreLoop:
         self._steps: dict[int, asyncio.Future[None]] = {}
         self._numbers = count(1)
 
-    def begin(self, kept: Kept, state: State, *, lost: bool) -> None:
+    def begin(self, kept: Kept, state: State, *, lost: bool, set_aside: str = "") -> None:
         """Create the VM core's state. Its first step comes with the first event that concerns it."""
-        self.state = core.boot(core.Start(self._node, kept.inventory, kept.remembered, lost, kept.problem))
+        start = core.Start(self._node, kept.inventory, kept.remembered, lost, kept.problem, set_aside=set_aside)
+        self.state = core.boot(start)
         self._adapters.hypervisor.manages(kept.remembered.managed)
         self._adapters.hypervisor.knows(kept.inventory.vms)
         self.after(None, state)

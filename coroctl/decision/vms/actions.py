@@ -230,6 +230,7 @@ class Alarm(Enum):
     NOT_RECOVERED = auto()
     FENCING = auto()
     NOT_FENCED = auto()
+    SET_ASIDE = auto()
 
 
 class RaiseAlarm(NamedTuple):

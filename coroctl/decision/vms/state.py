@@ -31,6 +31,7 @@ class Instance(NamedTuple):
     mutation_flags: MutationFlags = NO_MUTATION
     leaving: bool = False
     """The whole node is shutting down: it starts no VM any more (D3)."""
+    set_aside: str = ""
 
 
 class Replica(NamedTuple):

@@ -121,6 +121,7 @@ SHORT = {
     "machines.unopened": ("", "bring its replicas back; coroctl inventory status lists them"),
     "machines.command": ("a libvirt command failed", "coroctl events shows the command and the error"),
     "machines.not-placed": ("no node could start a VM", "coroctl vms shows why, and when it is retried"),
+    "machines.set-aside": ("the VM inventory was set aside", "if its VMs are this cluster's, adopt them again"),
     "machines.not-stored": ("the inventory lacks the changed definition of a VM", "upgrade corolistener on the master"),
     "machines.not-recovered": ("the VMs of an offline node are not recovered yet", ""),
     "machines.fencing": ("{who} could not be fenced", "check the agent with coroctl fence test"),

@@ -162,7 +162,10 @@ def to_pause(ctx: VmStepContext) -> list[ManagedVm]:
 
 
 def may_finish(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    """Return True if the guest may go on without quorum, because its host is shutting down."""
+    """Return True if the guest may go on without quorum, because it or its host is shutting down."""
+    # A pause would wait for the end of the stop, or have the guest powered off in the middle of its shutdown.
+    if ctx.local.commands.get(vm.name, (0, None))[1] is VmCommand.STOP:
+        return True
     # A suspension is an order, and a closed storage port means that the VM may already run elsewhere (D5).
     if not ctx.instance.leaving or ctx.facts.out_of_service:
         return False
