@@ -5,6 +5,7 @@ Every round looks at every file, which is cheap. An image is opened when that sh
 
 from __future__ import annotations
 
+import posixpath
 import time
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -54,6 +55,7 @@ class Storages:
         self._tasks = tasks
         self._changed = changed
         self._mounts: Lane[None, dict[str, Mount]] = Lane(_read_mounts, tasks, changed)
+        self._table: dict[str, Mount] = {}
         self._looks: dict[str, Lane[str, Found | Link]] = {}
         self._probes: dict[_Storage, Lane[Probe, Opened]] = {}
 
@@ -69,6 +71,8 @@ class Storages:
         table = self._mounts.answer(None, fresh)
         if not isinstance(table, dict):
             return table
+        if table is not self._table:
+            self._note_mounts(table)
         for _ in range(LINKS_MAX):
             mount = paths.mount_of(path, table)
             if _name(mount) not in self._looks:
@@ -78,6 +82,12 @@ class Storages:
                 return Place(path, mount, found) if isinstance(found, Found) else found
             path = found.target
         return Fault("Too many levels of symbolic links")
+
+    def _note_mounts(self, table: dict[str, Mount]) -> None:
+        for where in table.keys() - self._table.keys():
+            # The lane of the mount above has had the new mount's paths so far, and may already hang in one of them.
+            self._looks.pop(_name(paths.mount_of(posixpath.dirname(where), table)), None)
+        self._table = table
 
     def open_file(
         self, place: Place, format_name: str, user: QemuUser, fresh: Freshness, *, is_written: bool = False

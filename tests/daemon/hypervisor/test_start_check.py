@@ -277,6 +277,30 @@ async def test_a_hung_mount_ties_up_one_thread_and_accuses_only_its_own_vms(node
         assert "local" not in {notice.name for notice in node.shown}
 
 
+async def test_a_new_mount_that_hangs_at_once_does_not_accuse_the_one_above(node, runs, tmp_path, monkeypatch):
+    monkeypatch.setattr(lane, "SILENT_S", 3)
+    returns, table, new = threading.Event(), mounts.by_mount_point(), tmp_path / "new"
+    monkeypatch.setattr(mounts, "by_mount_point", lambda: dict(table))
+
+    def mounted_meanwhile(path, lstat=os.lstat):
+        if path == str(new):
+            table[path] = mounts.Mount("0:99", PurePosixPath("/"), path)
+            returns.wait()
+        return lstat(path)
+
+    new.mkdir()
+    async with node:
+        node.manage(shop=domain(disk(image(new / "shop"))), local=domain(disk(image(tmp_path / "local"))))
+        await node.until(lambda: len(runs) == 2)
+        monkeypatch.setattr(os, "lstat", mounted_meanwhile)
+        try:
+            await node.until(node.said)
+            await node.some_rounds()
+            assert {notice.name for notice in node.shown} == {"shop"}
+        finally:
+            returns.set()
+
+
 async def test_the_preflight_names_what_it_found_and_what_it_could_not_check(node, nfs, tmp_path, monkeypatch):
     monkeypatch.setattr(start_watch, "AT_ONCE_S", 2)
     returns = threading.Event()
@@ -383,6 +407,25 @@ def test_devices_are_grouped_by_their_drives_and_drbd_is_left_closed(tmp_path, m
         os.mknod(tmp_path / str(major), stat.S_IFBLK, os.makedev(major, 0))
     found = paths.look("/", [f"{tmp_path}/253", f"{tmp_path}/147"]).values()
     assert [(device.drives, device.may_open) for device in found] == [("sdb", True), ("sdb", False)]
+
+
+@pytest.fixture
+def loop_device(tmp_path):
+    words = ["losetup", "--find", "--show", image(tmp_path / "behind", tmp_path / "base")]
+    made = subprocess.run(words, capture_output=True, text=True, check=False)
+    if made.returncode:
+        pytest.skip("no loop device can be made")
+    yield made.stdout.strip()
+    subprocess.run(["losetup", "--detach", made.stdout.strip()], check=True)
+
+
+@needs_root
+async def test_a_block_device_is_read_and_its_chain_followed(node, loop_device, tmp_path):
+    needs = domain(f"<disk type='block'><driver type='qcow2'/><source dev='{loop_device}'/></disk>")
+    async with node:
+        assert await node.lacks(needs) == f"backing file {tmp_path}/base"
+        image(tmp_path / "base")
+        assert await node.lacks(needs) == ""
 
 
 async def test_a_network_disk_whose_server_has_gone(node, runs, tmp_path, monkeypatch):

@@ -73,7 +73,7 @@ def test_a_hung_mount_is_reported_for_its_vms_alone_and_nothing_piles_up(cluster
         assert "disk /srv/other/a.qcow2 (no answer)" in warnings(cluster, OTHER)
         assert "vm1" not in warnings(cluster, OTHER)
         stuck = cluster.shell(OTHER, "ps -eLo wchan:40,comm | grep -E '^(fuse|request_wait)' || true").splitlines()
-        assert len(stuck) == 1, stuck
+        assert 1 <= len(stuck) <= 2, stuck  # The first may have gone there before the daemon knew of the mount.
     wait_for(cluster, "disk /srv/other/a.qcow2 (Transport endpoint is not connected)")
     cluster.shell(OTHER, "umount -l /srv/other")
     wait_until_ready(cluster)
