@@ -180,7 +180,7 @@ class Power:
     def shut_down(self, sim_node: Node, guests_us: int = SECOND) -> None:
         """Shut the whole node down: its VMs end, then its daemon, then its power."""
         after = self.cluster.timeline.after
-        self.deliver(sim_node, Leaving())
+        self.deliver(sim_node, Leaving(may_outlive_fence=self.switch is not None))
         after(guests_us, self.end_vms, sim_node, sim_node.boots)
         after(guests_us + SECOND, self.stop, sim_node)
         after(guests_us + 4 * SECOND, sim_node.power_off)

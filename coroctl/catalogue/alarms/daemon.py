@@ -236,7 +236,7 @@ VM_ROWS = (
         " with virsh, and run coroctl vm start NAME", on=ANY_NODE),
     Row("machines.not-stored", DEGRADED, "the inventory lacks the changed definition of a VM[: {detail}]",
         "upgrade corolistener on the master, or store it now with coroctl vm adopt NAME NODE"),
-    Row("machines.set-aside", DEGRADED, "the VM inventory had another cluster name or key, and was set aside[: {detail}]",
+    Row("machines.set-aside", DEGRADED, "a VM inventory with another cluster name or key was set aside[: {detail}]",
         "its VMs are not protected; if they are this cluster's, adopt them again; otherwise restart corolistener"),
     Row("machines.not-recovered", CRITICAL, "the VMs of an offline node are not recovered yet[: {nodes:nodes}]",
         "coroctl status shows what the recovery waits for", on=ANY_NODE),

@@ -53,6 +53,8 @@ class NodeFencing:
         """What keeps fencing from working, by the warning's code."""
         self.fenced: dict[NodeId, FencedAt] = {}
         """When this daemon last switched each node off."""
+        self.may_cut_storage = True
+        """A fence may leave this node running. That is assumed until fence_conf has shown otherwise."""
         self._conf = conf
         self._devices: Mapping[NodeId, Device] = {}
         """Those of fence_conf, if the last review has found nothing wrong with it."""
@@ -182,6 +184,7 @@ class NodeFencing:
         while True:
             devices, problem = await self._read(hosts(), takeover_waits=takeover_waits()) if in_use() else ({}, "")
             self._devices = {} if problem else devices
+            self.may_cut_storage = in_use() and (not devices or any(device.storage for device in devices.values()))
             if not problem:
                 self.warnings.pop("FENCE_AGENT", None)
             elif problem != self.warnings.get("FENCE_AGENT"):

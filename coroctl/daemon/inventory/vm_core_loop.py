@@ -24,6 +24,7 @@ from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import actions, core, events
 from coroctl.decision.vms.facts import concerned, differs, facts_of
 from coroctl.decision.vms.master.other_copies import nodes_to_ask, state_of
+from coroctl.decision.vms.node import remembered
 from coroctl.decision.vms.node.dormant import is_dormant
 from coroctl.decision.vms.node.watchdog import may_feed
 from coroctl.decision.vms.replication import serve
@@ -87,7 +88,7 @@ class VmCoreLoop:
         """Create the VM core's state. Its first step comes with the first event that concerns it."""
         start = core.Start(self._node, kept.inventory, kept.remembered, lost, kept.problem, set_aside=set_aside)
         self.state = core.boot(start)
-        self._adapters.hypervisor.manages(kept.remembered.managed)
+        self._adapters.hypervisor.manages(remembered.names(kept.remembered))
         self._adapters.hypervisor.knows(kept.inventory.vms)
         self.after(None, state)
 
@@ -292,7 +293,7 @@ class VmCoreLoop:
             case actions.StoreOperations() | actions.StoreWhole() | actions.StoreRememberedVms():
                 adapters.disk.submit(action)
                 if isinstance(action, actions.StoreRememberedVms):
-                    adapters.hypervisor.manages(action.remembered.managed)
+                    adapters.hypervisor.manages(remembered.names(action.remembered))
             case actions.PullFrom():
                 self._tasks.begin(self._pull(action))
             case actions.ReadDomain():

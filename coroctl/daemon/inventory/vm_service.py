@@ -109,7 +109,7 @@ class VmService:
     def node_leaves(self) -> None:
         """Notify the VM core that the whole node is shutting down, not this daemon alone (D3 of vm-rules.md)."""
         self._note("node-leaving")
-        self.core_loop.post_event(Leaving())
+        self.core_loop.post_event(Leaving(self._fencing.may_cut_storage))
 
     async def leave(self) -> None:
         """Before the daemon stops: announce what other nodes must know first."""

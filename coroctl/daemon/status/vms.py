@@ -195,7 +195,17 @@ def notices(
             for it in found
         ]
 
-    basis = (others, own, master.unplaced, local.missing, local.spared, local.renamed, local.undefined, local.warnings)
+    basis = (
+        others,
+        own,
+        master.unplaced,
+        local.missing,
+        local.spared,
+        local.renamed,
+        local.undefined,
+        local.silent_rivals,
+        local.warnings,
+    )
     return _kept(cache, f"notices {most}", basis, rows)
 
 

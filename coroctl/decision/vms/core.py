@@ -139,8 +139,8 @@ def absorb(ctx: VmStepContext, event: Event) -> None:  # noqa: C901  (one line a
             watchdog.armed(ctx, timeout_us)
         case Disarm():
             watchdog.disarm(ctx)
-        case Leaving():
-            ctx.instance = ctx.instance._replace(leaving=True)
+        case Leaving(may_outlive_fence):
+            ctx.instance = ctx.instance._replace(leaving=True, may_outlive_fence=may_outlive_fence)
         case StepAsked(number, asked):
             requests.step_asked(ctx, number, asked)
         case VmRequest():

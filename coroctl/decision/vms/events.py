@@ -110,6 +110,9 @@ class Disarm(NamedTuple):
 class Leaving(NamedTuple):
     """The whole node is shutting down."""
 
+    may_outlive_fence: bool = False
+    """The fence devices may cut off only its storage."""
+
 
 class DomainRead(NamedTuple):
     """A VM's definition, from the node that has the VM."""

@@ -31,6 +31,7 @@ class Instance(NamedTuple):
     mutation_flags: MutationFlags = NO_MUTATION
     leaving: bool = False
     """The whole node is shutting down: it starts no VM any more (D3)."""
+    may_outlive_fence: bool = False
     set_aside: str = ""
 
 
@@ -192,6 +193,10 @@ class LocalVms(NamedTuple):
     """Own VMs whose definition somebody else has removed, and under which grant (M12)."""
     renamed: dict[str, Domain] = {}  # noqa: RUF012
     """Managed VMs that are here under another name, by their name in the inventory (M12)."""
+    rivals: dict[str, NodeId] = {}  # noqa: RUF012
+    """Own VMs that are off, and the node that was last known to run their UUID under another name (M12)."""
+    silent_rivals: tuple[str, ...] = ()
+    """Those of them for which that node is no longer heard."""
     lacks: tuple[int, ...] = ()
     """The value for `VmStatus.lacks`."""
     unstored: dict[tuple[str, Position], int] = {}  # noqa: RUF012

@@ -28,6 +28,8 @@ HAND_BACK_US = 10 * SECOND
 
 def is_defined_on_owner(vm: ManagedVm) -> bool:
     """Return True if the owner has reported on the VM, which it does only once its libvirt has it."""
+    if vm.is_stopping and vm.seen is Seen.OFF:
+        return False  # That state may be from an earlier period of ownership: the next report ends the stop.
     return vm.node != NOBODY and vm.seen_on == vm.node and vm.seen not in (Seen.FAILED, Seen.LEFT)
 
 

@@ -48,6 +48,7 @@ def take_report(ctx: VmStepContext, node: NodeId, report: Report) -> None:
         return
     if vm.node != node:
         if strays.is_followed(vm, report):
+            wanted_state.renew_stop(ctx, vm)
             replication.make(ctx, MoveRequested(vm.name, node, live=True))
     elif report.redefined:
         begin_reading(ctx, node, report)

@@ -95,6 +95,13 @@ def want_running(ctx: VmStepContext, vm: ManagedVm, actor: str = "", why: str = 
     retries.end(ctx, vm.name)
 
 
+def renew_stop(ctx: VmStepContext, vm: ManagedVm) -> None:
+    """Request a finished stop again: the VM was off on its owner only because it had been migrated away (M8)."""
+    for requested, done in DONE.items():
+        if vm.wanted is Wanted.OFF and vm.stop is done:
+            replication.make(ctx, Adopted(vm._replace(stop=requested)))
+
+
 def follows_report(ctx: VmStepContext, vm: ManagedVm, seen: Seen) -> bool:
     """Change what is wanted if the owner's report under the current grant calls for it. Return True if it does."""
     reported = vm._replace(seen=seen, seen_on=vm.node)

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import VmCommand
-from coroctl.decision.vms.types import REPORTS_MAX, Alias, Notice, Seen
+from coroctl.decision.vms.node import remembered
+from coroctl.decision.vms.types import REPORTS_MAX, UNKNOWN_COUNT, Alias, Notice, Seen
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -18,6 +19,10 @@ if TYPE_CHECKING:
     from coroctl.decision.vms.types import Domain, ManagedVm
 
 MAY_RUN = frozenset({Seen.RUNNING, Seen.UNKNOWN})
+SILENT_RIVAL = (
+    "it is not started, because a node that is now unreachable was running its UUID under another name; only if that"
+    " copy has stopped, start it with virsh"
+)
 UNDEFINED = (
     "it was undefined with virsh, and is not restarted here; to delete it, run coroctl vm forget; to define it again"
     " and run it, coroctl vm start"
@@ -27,6 +32,11 @@ UNDEFINED = (
 def domain_of(ctx: VmStepContext, vm: ManagedVm) -> Domain | None:
     """Return the VM as the hypervisor shows it, under any name; None if it does not show it."""
     return _find(ctx.local.domains or {}, vm)
+
+
+def known_as(ctx: VmStepContext, name: str) -> Domain | None:
+    """Return the VM that this node remembers by that name. It need not be in the inventory."""
+    return ctx.local.renamed.get(name) or (ctx.local.domains or {}).get(name)
 
 
 def _find(domains: Mapping[str, Domain], vm: ManagedVm) -> Domain | None:
@@ -43,13 +53,9 @@ def note_renamed(ctx: VmStepContext) -> None:
     """Record the managed VMs that are here under another name. During an outage of libvirt, the last record stands."""
     if ctx.local.domains is None:
         return
-    vms = ctx.inventory.vms
-    unknown = {
-        domain.uuid: domain
-        for name, domain in ctx.local.domains.items()
-        if name not in vms or vms[name].uuid != domain.uuid
-    }
-    renamed = {name: unknown[vm.uuid] for name, vm in vms.items() if vm.uuid in unknown} if unknown else {}
+    uuids = remembered.uuids(ctx.local.remembered) | {name: vm.uuid for name, vm in ctx.inventory.vms.items()}
+    unknown = {domain.uuid: domain for name, domain in ctx.local.domains.items() if uuids.get(name) != domain.uuid}
+    renamed = {name: unknown[uuid] for name, uuid in uuids.items() if uuid in unknown}
     if renamed != ctx.local.renamed:
         ctx.local = ctx.local._replace(renamed=renamed)
 
@@ -60,11 +66,34 @@ def aliases(local: LocalVms) -> tuple[Alias, ...]:
     return tuple(sorted(found, key=lambda alias: alias.seen not in MAY_RUN)[:REPORTS_MAX])
 
 
+def note_rivals(ctx: VmStepContext) -> None:
+    """Record for each own VM that is off the node that may run its UUID under another name.
+
+    A node that falls silent keeps its VMs (M5), so the record lasts until that node withdraws it.
+    """
+    heard = replication.heard(ctx)
+    # A daemon that has not listed its VMs yet withdraws nothing.
+    informed = {node for node, fact in heard.items() if fact.vm_status.running != UNKNOWN_COUNT}
+    rivals = {name: node for name, node in ctx.local.rivals.items() if node not in informed}
+    for node, fact in heard.items():
+        rivals |= {alias.name: node for alias in fact.vm_status.aliases if alias.seen in MAY_RUN}
+    rivals = {name: node for name, node in rivals.items() if _is_own_and_off(ctx, name)}
+    silent = tuple(sorted(name for name, node in rivals.items() if node not in heard))
+    if (rivals, silent) != (ctx.local.rivals, ctx.local.silent_rivals):
+        ctx.local = ctx.local._replace(rivals=rivals, silent_rivals=silent)
+
+
+def _is_own_and_off(ctx: VmStepContext, name: str) -> bool:
+    vm = ctx.inventory.vms.get(name)
+    if vm is None or vm.node != ctx.instance.node:
+        return False
+    domain = domain_of(ctx, vm)
+    return domain is None or domain.seen is Seen.OFF
+
+
 def runs_elsewhere(ctx: VmStepContext, vm: ManagedVm) -> bool:
     """Return True if another node has the VM's UUID under another name, and that copy may be running."""
-    found = (alias for fact in replication.heard(ctx).values() for alias in fact.vm_status.aliases)
-    is_reported = any(alias.name == vm.name and alias.seen in MAY_RUN for alias in found)
-    return is_reported and ctx.instance.mutation_flags.alias_is_not_started
+    return vm.name in ctx.local.rivals and ctx.instance.mutation_flags.alias_is_not_started
 
 
 # Removed definitions
@@ -101,7 +130,8 @@ def stays_undefined(ctx: VmStepContext, vm: ManagedVm) -> bool:
 
 def notices(local: LocalVms) -> list[Notice]:
     renamed = [Notice(name, _renamed_text(domain)) for name, domain in sorted(local.renamed.items())]
-    return [*renamed, *(Notice(name, UNDEFINED) for name in sorted(local.undefined))]
+    undefined = [Notice(name, UNDEFINED) for name in sorted(local.undefined)]
+    return [*renamed, *undefined, *(Notice(name, SILENT_RIVAL) for name in local.silent_rivals)]
 
 
 def _renamed_text(domain: Domain) -> str:

@@ -65,6 +65,7 @@ def act(ctx: VmStepContext) -> None:
     """Give the hypervisor the commands that the rules ask for."""
     forget_given_up(ctx)
     identity.note_renamed(ctx)
+    identity.note_rivals(ctx)
     if ctx.local.domains is not None:
         if ctx.facts.suspended:
             pause_all(ctx)
@@ -119,7 +120,7 @@ def managed(ctx: VmStepContext) -> list[ManagedVm]:
     """Return the VMs that may be this node's own: by the inventory, or by the names from when it last obeyed."""
     found = {vm.name: vm for vm in owned(ctx)}
     for name in ctx.local.remembered.managed:
-        domain = (ctx.local.domains or {}).get(name)
+        domain = identity.known_as(ctx, name)
         if name not in found and domain is not None:
             found[name] = ctx.inventory.vms.get(name) or ManagedVm(name, domain.uuid, "", ctx.instance.node)
     return list(found.values())
@@ -166,8 +167,10 @@ def may_finish(ctx: VmStepContext, vm: ManagedVm) -> bool:
     # A pause would wait for the end of the stop, or have the guest powered off in the middle of its shutdown.
     if ctx.local.commands.get(vm.name, (0, None))[1] is VmCommand.STOP:
         return True
-    # A suspension is an order, and a closed storage port means that the VM may already run elsewhere (D5).
     if not ctx.instance.leaving or ctx.facts.out_of_service:
+        return False
+    # D1: after a storage fence, only the pause keeps the guest off the network while its VM runs elsewhere.
+    if ctx.instance.may_outlive_fence:
         return False
     # A pause that has begun is completed, and M6 (e) needs the pause to abort a migration.
     return vm.name not in ctx.local.remembered.paused and vm.live == NOTHING and vm.node == ctx.instance.node
@@ -248,8 +251,10 @@ def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> No
         # Also if it is shown as running: a pause may be under way, even one of a former incarnation.
         give_command(ctx, VmCommand.RESUME, vm)
     elif vm.is_stopping and not has_stopped(ctx, vm):
-        # Also if it is shown as off: a start may be under way (M2 a).
-        give_command(ctx, VmCommand.STOP, vm)
+        # M7 (c): a guest that is stopped before the first report would look like a leftover, and lose its state.
+        # The stop is also sent if the VM is shown as off, because a start may be under way (M2 a).
+        if seen is Seen.OFF or vm.seen_on == ctx.instance.node:
+            give_command(ctx, VmCommand.STOP, vm)
     elif needs_definition(ctx, vm):
         give_command(ctx, VmCommand.DEFINE, vm)
     elif seen is Seen.OFF and vm.wanted is Wanted.RUNNING and may_start(ctx, vm):
@@ -343,7 +348,7 @@ def still_owned(ctx: VmStepContext, grants: dict[str, Position]) -> dict[str, Po
 def release_unmanaged(ctx: VmStepContext) -> None:
     """Resume VMs that we have paused and that are managed no more (forgotten, or their adoption not acknowledged)."""
     for name in ctx.local.remembered.paused - ctx.inventory.vms.keys():
-        domain = (ctx.local.domains or {}).get(name)
+        domain = identity.known_as(ctx, name)
         if domain is not None and domain.seen in LIVE:
             give_command(ctx, VmCommand.RESUME, ManagedVm(name, domain.uuid, "", ctx.instance.node))
         else:
@@ -461,8 +466,7 @@ def stopped(ctx: VmStepContext, name: str) -> None:
 
 def resumed(ctx: VmStepContext, name: str) -> None:
     """Remove the note of the pause: no pause of the VM is under way any more."""
-    vm = ctx.inventory.vms.get(name)
-    domain = (ctx.local.domains or {}).get(name) if vm is None else domain_of(ctx, vm)
+    domain = identity.known_as(ctx, name)
     if domain is not None and domain.seen is Seen.RUNNING:
         forget_paused(ctx, name)
 

@@ -14,6 +14,18 @@ if TYPE_CHECKING:
 STORE_AGAIN_US = SECOND
 
 
+def uuids(remembered: RememberedVms) -> dict[str, str]:
+    """M12: return the UUIDs of the renamed VMs, which a node without an inventory could not find otherwise.
+
+    They are among the managed names, as NAME/UUID. libvirt allows no slash in a name, so earlier releases ignore them.
+    """
+    return dict(entry.split("/", 1) for entry in remembered.managed if "/" in entry)
+
+
+def names(remembered: RememberedVms) -> frozenset[str]:
+    return frozenset(entry for entry in remembered.managed if "/" not in entry)
+
+
 def forget_paused(ctx: VmStepContext, name: str) -> None:
     """Remove the note that corolistener has paused the VM."""
     remembered = ctx.local.remembered
@@ -25,9 +37,11 @@ def store_remembered(ctx: VmStepContext) -> None:
     """Store the names on the disk if they have changed. A pause is stored before it is commanded."""
     local = ctx.local
     if replication.caught_up(ctx) and not ctx.facts.suspended:
-        names = frozenset(vm.name for vm in ctx.inventory.owned(ctx.instance.node))
-        foreign_names = ctx.inventory.vms.keys() - names
-        ctx.local = local = local._replace(remembered=RememberedVms(names, local.remembered.paused - foreign_names))
+        own = {vm.name for vm in ctx.inventory.owned(ctx.instance.node)}
+        paused = local.remembered.paused - (ctx.inventory.vms.keys() - own)
+        renamed = {f"{name}/{domain.uuid}" for name, domain in local.renamed.items() if name in own or name in paused}
+        local = local._replace(remembered=RememberedVms(frozenset(own | renamed), paused))
+        ctx.local = local
     if local.storing or local.remembered == local.stored or not ctx.is_due(local.store_again_at):
         return
     number = ctx.number()

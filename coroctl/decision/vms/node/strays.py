@@ -55,8 +55,8 @@ def watch(ctx: VmStepContext) -> None:
 
 def renamed_and_left(ctx: VmStepContext) -> list[str]:
     """Return this node's own VMs that were migrated away under another name (M12)."""
-    left = (name for name, domain in ctx.local.renamed.items() if domain.left)
-    return [name for name in left if ctx.inventory.vms[name].node == ctx.instance.node]
+    left = (ctx.inventory.vms.get(name) for name, domain in ctx.local.renamed.items() if domain.left)
+    return [vm.name for vm in left if vm is not None and vm.node == ctx.instance.node]
 
 
 def may_run_elsewhere(ctx: VmStepContext, vm: ManagedVm) -> bool:
