@@ -93,6 +93,17 @@ def wait_off(lab: Lab, *nodes: str) -> None:
     until(lambda: not any(map(lab.is_on, nodes)), WAIT_S, f"{', '.join(nodes)} to power off")
 
 
+def repeat_until_accepted(lab: Lab, line: str) -> None:
+    """The runbook says when the first change after a boot is refused, and when its outcome is unknown."""
+
+    def is_accepted() -> bool:
+        done = lab.ask("node1", *line.split(), "--yes", timeout_s=WAIT_S)
+        print(f"node1# {line}\n{done.stdout}{done.stderr}", flush=True)
+        return done.returncode in (0, EXIT_UNKNOWN)
+
+    until(is_accepted, WAIT_S, f"{line} to be accepted", every_s=1)
+
+
 def switch_off_and_on(lab: Lab, guests: Iterable[str]) -> None:
     """Follow the runbook with these running guests and a recorded service; neither may be killed or started twice."""
     stop, suspend_standby, suspend_master, poweroff = commands("shutdown", "Switching off")
@@ -116,8 +127,7 @@ def switch_off_and_on(lab: Lab, guests: Iterable[str]) -> None:
         lab.start(node)
     lab.until(lambda: lab.ask("node1", *listing.split()).stdout.count("joined") == len(lab.names), WAIT_S, "all nodes")
     assert service_log(lab) == [*logged, f"stop {master}"]
-    resumed = lab.ask("node1", *resume_master.replace("MASTER", master).split(), "--yes", timeout_s=WAIT_S)
-    assert resumed.returncode in (0, EXIT_UNKNOWN), resumed  # The runbook says when the outcome is unknown.
+    repeat_until_accepted(lab, resume_master.replace("MASTER", master))
     assert master_of(lab) == master
     type_on(lab, "node1", *(resume_standby.replace("STANDBY", host) for host in standbys), start)
     assert {name: running_on(lab, name) for name in places} == places
