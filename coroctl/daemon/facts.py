@@ -250,4 +250,5 @@ def self_check(daemon: Observed) -> SelfCheck:
     state = daemon.core_loop.state
     if daemon.node_check.owes_success and state is not None and state.environment.check is None:
         return SelfCheck.PENDING
-    return daemon.readiness.state
+    # Otherwise a maintenance would send VMs back to a host that cannot start them.
+    return SelfCheck.PENDING if daemon.vm_service.is_checking else daemon.readiness.state

@@ -7,12 +7,11 @@ import json
 import pytest
 
 from coroctl.daemon.inventory import json_rows
-from coroctl.decision.actions import Step
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import ChangeKind, Verdict
-from coroctl.decision.vms.actions import Alarm, Answer, Command, RaiseAlarm, StepDone, VmCommand
+from coroctl.decision.vms.actions import Alarm, Answer, Command, RaiseAlarm, VmCommand
 from coroctl.decision.vms.core import Start, boot
-from coroctl.decision.vms.events import Done, Failed, Hypervisor, Leaving, StepAsked, Tick, VmRequest
+from coroctl.decision.vms.events import Done, Failed, Hypervisor, Leaving, Tick, VmRequest
 from coroctl.decision.vms.node.dormant import is_dormant
 from coroctl.decision.vms.node.identity import UNDEFINED
 from coroctl.decision.vms.types import Domain, Notice, Position, Report, Seen, Stop, Wanted
@@ -174,15 +173,12 @@ def test_only_the_pause_for_want_of_quorum_is_waived_in_a_shutdown(is_leaving, o
     assert holder.vm_state.vm_status.running == 1  # D2, D3: the guest still counts.
 
 
-def test_a_guest_that_is_being_shut_down_does_not_hold_up_the_pause_of_the_others():
+def test_a_pause_does_not_wait_for_a_guest_that_is_being_shut_down():
     holder = Inquorate(managed_vm("a", ME))
     ask(holder, ChangeKind.VM_STOP)
     holder.is_suspended = True
-    holder.feed(StepAsked(1, Step.PAUSE_VMS))
-    assert holder.of(StepDone) == [StepDone(1, Step.PAUSE_VMS)]
-    [stop] = holder.of(Command)
-    holder.feed(Failed(stop.number, "broken"))
-    assert commands(holder) == [VmCommand.PAUSE]
+    holder.feed(Tick())
+    assert commands(holder) == [VmCommand.STOP, VmCommand.PAUSE]
 
 
 def test_an_inventory_that_was_set_aside_is_an_alarm_until_there_is_another():

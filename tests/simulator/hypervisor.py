@@ -39,6 +39,8 @@ class Hypervisor(SimHypervisor):
         self.migration_faults: set[MigrationFault] = set()
         self.leaving: dict[str, Migration] = {}
         self.arriving: dict[str, Migration] = {}
+        self.withdrawn: list[Command] = []
+        """The stops that a pause has interrupted."""
         self.is_away = False
         """libvirtd is not running. Its VMs go on, and commands that it had accepted end when it is back."""
 
@@ -100,7 +102,14 @@ class Hypervisor(SimHypervisor):
         if command is VmCommand.PAUSE and name in self.leaving and self.pauses_beside(self.leaving[name]):
             self.sim_node.vm_core.later(DURATIONS[command], Done(action.number))
             return
-        self.waiting.setdefault(name, []).append(action)
+        queue = self.waiting.setdefault(name, [])
+        if command is VmCommand.PAUSE and queue and queue[-1].command is VmCommand.STOP:
+            self.withdrawn.append(queue[-1])
+            if len(queue) == 1 and command not in self.broken:
+                self.execute(action)
+                self.sim_node.vm_core.later(DURATIONS[command], Done(action.number))
+                return
+        queue.append(action)
         super().command(action)
 
     def takes(self, command: VmCommand, name: str) -> int:
@@ -127,6 +136,8 @@ class Hypervisor(SimHypervisor):
     def execute(self, action: Command) -> str:
         if action.command in self.broken:
             return "broken"
+        if any(action is stop for stop in self.withdrawn):
+            return "it was to be paused meanwhile"
         known = self.find(action.vm)
         if known is not None and known.domain.seen in LIVE:
             if action.command is VmCommand.DESTROY:

@@ -57,6 +57,7 @@ END_S = 45.0
 """libvirt waits 15 s for a qemu that is to end, and 15 s more for one that it has killed."""
 ASK_AGAIN_S = 10.0
 """Time between two requests to shut down. A guest that is still booting does not notice the power button."""
+LASTING_PAUSES = frozenset({"user", "ioerror", "watchdog", "crashed"})
 MUTED_S = 5.0
 """In a storm of I/O errors, libvirtd is told to send none for this time."""
 MEMORY_STEP = 0.05
@@ -192,17 +193,19 @@ class Libvirt:
         """Ask the guest to end. Its end is reported like any change."""
         await self._do("shut down", vm, BRIEF_S, Session.shutdown)
 
-    async def stop(self, vm: Vm, grace_s: float) -> None:
-        """Ask the guest to end, and destroy the VM if it has not ended within that time."""
+    async def stop(self, vm: Vm, grace_s: float, is_withdrawn: Callable[[], bool] = lambda: False) -> None:
+        """Ask the guest to end, and destroy the VM if it has not ended within that time, unless `is_withdrawn`."""
         deadline = self._loop.time() + grace_s
         await self._ready(f"shut down {vm.name}", self._loop.time() + BRIEF_S)
-        can_end = self._state(vm) not in (State.PAUSED, State.CRASHED)
-        while can_end and self._loop.time() < deadline:
+        can_end = not _stands_still(self._domains.get(vm.uuid))
+        while can_end and self._loop.time() < deadline and not is_withdrawn():
             # A request that fails or hangs, as with a guest agent that is not up yet, does not cost the guest its time.
             with contextlib.suppress(HypervisorError, HypervisorUnknown):
                 await self.shutdown(vm)
             if await self._ends_by(vm, min(deadline, self._loop.time() + ASK_AGAIN_S)):
                 break
+        if is_withdrawn():
+            raise HypervisorError(f"stop {vm.name}: it was to be paused meanwhile")
         await self.destroy(vm)
 
     async def _ends_by(self, vm: Vm, deadline: float) -> bool:
@@ -473,6 +476,13 @@ class Libvirt:
         if generation == self._generation:
             self._lost = why
             self._changed.set()
+
+
+def _stands_still(domain: Domain | None) -> bool:
+    """Return True if the guest will not run again by itself. libvirt also pauses it for a snapshot or a dump."""
+    if domain is None:
+        return False
+    return domain.state is State.CRASHED or (domain.state is State.PAUSED and domain.reason in LASTING_PAUSES)
 
 
 async def _answered(answer: asyncio.Future[T], deadline: float) -> bool:

@@ -120,6 +120,8 @@ class NodeHypervisor:
         self._told_inspection = events.Inspected(())
         self._migrating: dict[str, bool] = {}
         """VMs that are being migrated to another node; False: the migration is to be aborted."""
+        self._stopping: dict[str, asyncio.Event] = {}
+        """For each VM, what a pause sets to withdraw its last stop."""
         self._commands = Tasks()
         self._begun = False
         self._last: HypervisorEvent | None = None
@@ -165,6 +167,11 @@ class NodeHypervisor:
     async def lacks(self, name: str, text: str) -> tuple[str, ...]:
         """Return why this node could not start a VM; nothing if it has no hypervisor."""
         return (await self._watch.lacks({name: text})).get(name, ()) if self._driver.is_connected() else ()
+
+    @property
+    def is_checking(self) -> bool:
+        """Whether it is still open, since the daemon's start, which of the managed VMs this node could start."""
+        return self._watch.is_checking and not isinstance(self._last, Gone)
 
     def memory_mib(self) -> dict[str, int]:
         """Return the memory of each VM here, by libvirt's name."""
@@ -315,10 +322,7 @@ class NodeHypervisor:
             case VmCommand.STOP:
                 await self._stop(vm)
             case VmCommand.PAUSE:
-                if vm.name in self._migrating:
-                    self._migrating[vm.name] = False
-                    await hypervisor.abort(vm)
-                await hypervisor.pause(vm)
+                await self._pause(vm)
             case VmCommand.RESUME:
                 await self._resume(vm)
             case VmCommand.DESTROY:
@@ -335,10 +339,21 @@ class NodeHypervisor:
         await self._driver.autostart_off(vm)
 
     async def _stop(self, vm: ManagedVm) -> None:
+        withdrawn = asyncio.Event()
+        self._stopping[vm.name] = withdrawn
         await self._store.make_persistent(vm, xml_of(vm.xml))
-        await self._driver.stop(vm, self._stop_s())
+        await self._driver.stop(vm, self._stop_s(), withdrawn.is_set)
         if await self._settled(vm) is not State.OFF:
             raise HypervisorError(f"stop {vm.name}: a start of it was under way, and has succeeded")
+
+    async def _pause(self, vm: ManagedVm) -> None:
+        """Pause the VM without waiting for a stop or a migration that is under way (M4, M6 e)."""
+        if vm.name in self._stopping:
+            self._stopping.pop(vm.name).set()
+        if vm.name in self._migrating:
+            self._migrating[vm.name] = False
+            await self._driver.abort(vm)
+        await self._driver.pause(vm)
 
     async def _destroy(self, vm: ManagedVm) -> None:
         with contextlib.suppress(HypervisorError):  # nothing may keep a VM running that another node owns

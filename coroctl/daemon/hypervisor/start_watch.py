@@ -40,6 +40,8 @@ class StartWatch:
     ) -> None:
         self.reasons: dict[str, tuple[str, ...]] = {}
         """What this node lacks, for each VM that it could not start. One that is not checked yet has no entry."""
+        self.judged: set[str] = set()
+        """The VMs that have had a result."""
         self._driver = driver
         self._texts = texts
         self._changed = changed
@@ -90,6 +92,7 @@ class StartWatch:
     async def _pass(self, texts: Mapping[str, str]) -> None:
         self.reasons = {name: reasons for name, reasons in self.reasons.items() if name in texts}
         self._suspects = {name: due for name, due in self._suspects.items() if name in texts}
+        self.judged &= texts.keys()
         known, self._needs = self._needs, {}
         if not texts:
             return
@@ -112,6 +115,7 @@ class StartWatch:
             self._suspects[name] = now + CONFIRM_S
         elif not found.awaited:  # That wait is bounded: a lane answers, or falls silent.
             self._suspects.pop(name, None)
+            self.judged.add(name)
             if found.reasons:
                 self.reasons[name] = tuple(found.reasons)
             else:

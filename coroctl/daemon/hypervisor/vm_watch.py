@@ -48,6 +48,8 @@ class VmWatch:
         self._changed = changed
         self._own: frozenset[str] = frozenset()
         self._vms: Mapping[str, ManagedVm] = {}
+        self._first_names: frozenset[str] | None = None
+        """The VMs that were managed when the daemon started."""
         self._of_own: dict[str, tuple[str, ...]] = {}
         self._read: dict[str, tuple[state_files.Stamp, float]] = {}
         """The stamp of each own VM's configuration before it was read last, and when that was."""
@@ -66,6 +68,8 @@ class VmWatch:
 
     def set_inventory(self, vms: Mapping[str, ManagedVm]) -> None:
         """Set the managed VMs. A cluster without any is not watched."""
+        if self._first_names is None:
+            self._first_names = frozenset(vms)
         self._vms = vms
         self._starts.wake()
         if vms and not self._begun:
@@ -89,6 +93,13 @@ class VmWatch:
     def lacking(self) -> frozenset[str]:
         """The managed VMs that this node could not start, or for which its check gave no answer."""
         return frozenset(self._starts.reasons.keys() & self._vms.keys())
+
+    @property
+    def is_checking(self) -> bool:
+        """Whether one of the VMs that were managed at the daemon's start has not been judged yet."""
+        if self._first_names:
+            self._first_names = frozenset(self._first_names & self._vms.keys() - self._starts.judged)
+        return bool(self._first_names)
 
     def forget(self, name: str) -> None:
         for known in (self.definitions, self._of_own, self._read):

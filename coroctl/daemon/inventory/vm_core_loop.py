@@ -47,6 +47,8 @@ if TYPE_CHECKING:
     from coroctl.decision.operator_requests import Request
     from coroctl.decision.state import State
     from coroctl.decision.vms.actions import Action
+    from coroctl.decision.vms.facts import Facts
+    from coroctl.decision.vms.inventory import Inventory
     from coroctl.decision.vms.state import VmState
 
 READ_S = 10.0
@@ -89,7 +91,7 @@ class VmCoreLoop:
         start = core.Start(self._node, kept.inventory, kept.remembered, lost, kept.problem, set_aside=set_aside)
         self.state = core.boot(start)
         self._adapters.hypervisor.manages(remembered.names(kept.remembered))
-        self._adapters.hypervisor.knows(kept.inventory.vms)
+        self._show_vms(kept.inventory, facts_of(state, now_us()))
         self.after(None, state)
 
     async def close(self) -> None:
@@ -134,10 +136,14 @@ class VmCoreLoop:
         vms = self.state.replica.inventory.vms
         self.state, asked = core.step(self.state, given)
         if self.state.replica.inventory.vms is not vms:
-            self._adapters.hypervisor.knows(self.state.replica.inventory.vms)
+            self._show_vms(self.state.replica.inventory, given.facts)
         absences(self.state, given.facts, self._shown, now / SECOND)  # They begin whether or not a client is looking.
         for action in asked:
             self._perform(action)
+
+    def _show_vms(self, inventory: Inventory, facts: Facts) -> None:
+        """Tell the hypervisor which VMs it may have to start. A witness starts none, even if it has libvirt."""
+        self._adapters.hypervisor.knows({} if facts.is_witness(self._node) else inventory.vms)
 
     def known(self) -> Known | None:
         """Return the state and its facts, for people and for checks; None before `begin`."""
@@ -182,6 +188,7 @@ class VmCoreLoop:
         vms = (
             UnmanagedVm(name, self._node, domain.uuid, domain.seen.value, memory_mib.get(name, 0))
             for name, domain in self.state.local.domains.items()
+            if memory_mib.get(name) or not domain.left  # The driver remembers a VM that has left without a definition.
         )
         return unmanaged_vms.of_host(vms, self.state.replica.inventory)
 

@@ -103,6 +103,10 @@ class VmService:
         return self._loaded().cluster.is_witness(self._node)
 
     @property
+    def is_checking(self) -> bool:
+        return self._hypervisor.is_checking
+
+    @property
     def fencing(self) -> NodeFencing:
         return self._fencing
 

@@ -223,7 +223,8 @@ def _memory(subject: Subject) -> Iterator[Check]:
             need = f"{_names(vms)} {agreeing(len(vms), 'needs', 'need')} {needed_mib} MiB"
             shortages.append(f"{subject.label(node)} has {status.free_mib} MiB free, and {need}")
     if shortages:
-        yield Check("memory", Verdict.FAIL, "; ".join(shortages))
+        # With --all, these VMs ran there together before, and one host must not keep all VMs off.
+        yield Check("memory", Verdict.WARN if subject.is_for_all_vms else Verdict.FAIL, "; ".join(shortages))
     else:
         yield Check("memory", Verdict.PASS, "no node is known to have too little free memory")
 

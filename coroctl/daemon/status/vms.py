@@ -153,7 +153,9 @@ def renaming_nodes(vm_state: VmState, facts: Facts) -> dict[str, list[NodeId]]:
 def lacking_nodes(vm_state: VmState, facts: Facts, cache: Cache | None) -> dict[str, list[NodeId]]:
     """Return the reachable nodes that could not start a VM, for each VM that has any."""
     statuses = {node: _status(vm_state, facts, node) for node in sorted({vm_state.instance.node, *facts.nodes})}
-    heard = {node: status for node, status in statuses.items() if status is not None}
+    heard = {
+        node: status for node, status in statuses.items() if status is not None and (status.lacks or status.notices)
+    }
     vms = vm_state.replica.inventory.vms
 
     def find() -> dict[str, list[NodeId]]:

@@ -90,7 +90,8 @@ class VmCommand(Enum):
     """Define the VM as the inventory has it, without autostart. A definition that is here already stays (M7).
     A transient VM is made persistent."""
     STOP = "stop"
-    """Shut the VM down; destroy it if that takes too long. It stays defined. Done: no start is under way either."""
+    """Shut the VM down; destroy it if that takes too long. It stays defined. Done: no start is under way either.
+    A PAUSE may be given meanwhile: the stop then fails, and does not destroy the VM."""
     PAUSE = "pause"
     RESUME = "resume"
     """Done: no pause of the VM is under way either."""

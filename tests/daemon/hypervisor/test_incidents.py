@@ -12,8 +12,8 @@ import pytest
 from coroctl.daemon.hypervisor import disk_errors, libvirt_driver, libvirt_incidents, vm_stops
 from coroctl.daemon.hypervisor.interface import DiskError, Domain, HypervisorError, State, StopCause, Stopped
 from coroctl.daemon.hypervisor.passing_notices import PassingNotices
-from coroctl.decision.vms.actions import VmCommand
-from coroctl.decision.vms.events import Done, Inspected
+from coroctl.decision.vms.actions import Command, VmCommand
+from coroctl.decision.vms.events import Done, Failed, Inspected
 from coroctl.lab.host.run import until
 from tests.daemon.hypervisor.optional_libvirt import libvirt, needs_libvirt
 from tests.daemon.hypervisor.test_identity import OTHER_UUID, VM, owning, virsh
@@ -59,6 +59,19 @@ async def test_a_guest_is_powered_off_after_the_time_that_is_set_now(virsh, monk
         await ordered(side, received, VmCommand.START, VM)
         received.stop_s = 0.01
         assert await ordered(side, received, VmCommand.STOP, VM) == Done(7, "it was powered off")
+
+
+async def test_a_pause_withdraws_a_stop_and_the_guest_is_not_powered_off(virsh, monkeypatch):
+    monkeypatch.setattr(libvirt.virDomain, "shutdown", lambda _: None)
+    monkeypatch.setattr(libvirt_driver, "ASK_AGAIN_S", 0.01)
+    async with owning() as (side, received):
+        received.stop_s = 1000
+        await ordered(side, received, VmCommand.START, VM)
+        side.give(Command(8, VmCommand.STOP, VM))
+        side.give(Command(9, VmCommand.PAUSE, VM))
+        ends = {Failed(8, "stop vm1: it was to be paused meanwhile"), Done(9)}
+        await received.until(lambda: all(end in received.events for end in ends))
+        assert virsh.lookupByName("vm1").state()[0] == libvirt.VIR_DOMAIN_PAUSED
 
 
 @pytest.mark.parametrize(

@@ -284,6 +284,15 @@ async def test_a_paused_guest_is_not_waited_for() -> None:
         assert heard.states()["vm1"] is State.OFF
 
 
+async def test_a_guest_that_is_paused_for_a_snapshot_is_asked_to_shut_down() -> None:
+    async with one_machine() as (hypervisor, _):
+        await hypervisor.start(VM1)
+        shown = hypervisor._domains[VM1.uuid]
+        hypervisor._domains[VM1.uuid] = shown._replace(state=State.PAUSED, reason="snapshot")
+        await asyncio.wait_for(hypervisor.stop(VM1, grace_s=1000), 100)
+        assert (await hypervisor.named("vm1")).reason == "shutdown"
+
+
 async def test_without_a_libvirtd_it_is_gone_and_says_so(tmp_path: Path) -> None:
     async with connected(f"qemu+unix:///system?socket={tmp_path}/nobody") as (hypervisor, heard):
         await heard.gone("libvirtd is not running")

@@ -63,7 +63,7 @@ def test_the_memory_of_all_vms_is_summed() -> None:
     put(cluster, 2, sim_vm("unmanaged", Seen.RUNNING, TOTAL_MIB - 600))
     assert objections(preflight(cluster, START)) == {}
     assert objections(preflight(cluster, START_ALL)) == {
-        "memory": "fail: node 2 has 600 MiB free, and a and b need 1024 MiB"
+        "memory": "warn: node 2 has 600 MiB free, and a and b need 1024 MiB"
     }
 
 

@@ -108,9 +108,10 @@ def give_command(ctx: VmStepContext, command: VmCommand, vm: ManagedVm) -> None:
 
 
 def aborts(ctx: VmStepContext, command: VmCommand, vm: ManagedVm) -> bool:
-    """M6 (e): return True if the command is a pause during a migration. It does not wait for the migration to end."""
-    migrates = ctx.local.commands[vm.name][1] is VmCommand.MIGRATE
-    return migrates and command is VmCommand.PAUSE and ctx.instance.mutation_flags.copying_is_aborted
+    """M4, M6 (e): return True if the command is a pause during a stop or a migration, which may take many minutes."""
+    _, under_way = ctx.local.commands[vm.name]
+    is_abortable = under_way is VmCommand.MIGRATE and ctx.instance.mutation_flags.copying_is_aborted
+    return command is VmCommand.PAUSE and (is_abortable or under_way is VmCommand.STOP)
 
 
 # M4
@@ -163,10 +164,7 @@ def to_pause(ctx: VmStepContext) -> list[ManagedVm]:
 
 
 def may_finish(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    """Return True if the guest may go on without quorum, because it or its host is shutting down."""
-    # A pause would wait for the end of the stop, or have the guest powered off in the middle of its shutdown.
-    if ctx.local.commands.get(vm.name, (0, None))[1] is VmCommand.STOP:
-        return True
+    """Return True if the guest may go on without quorum, because its host is shutting down."""
     if not ctx.instance.leaving or ctx.facts.out_of_service:
         return False
     # D1: after a storage fence, only the pause keeps the guest off the network while its VM runs elsewhere.
