@@ -26,6 +26,8 @@ _PORTS = {
 }
 _BY_URI = frozenset({"nbd", "http", "https", "ftp", "ftps", "gluster"})
 """qemu-img can open these as QEMU would. An iSCSI login needs the guest's initiator name, and could end its session."""
+_PLAIN_URI = re.compile(r"(?P<server>(?P<protocol>\w+)://[\w.:\[\]-]+)(/[^?#@]*)?")
+"""A URI without a login and without a query."""
 _LOGINS = ("auth", "cookies", "ssl", "identity")
 
 
@@ -57,6 +59,8 @@ class Image(NamedTuple):
     format: str
     """Empty if the image must only exist. The format is never probed: a guest could forge a header in a raw image."""
     is_writable: bool = False
+    data_file: File | Volume | Remote | None = None
+    """The external data file of a qcow2 image, if the XML names it. libvirt then ignores the one in the header."""
 
 
 class Disk(NamedTuple):
@@ -76,7 +80,9 @@ def _disk(disk: Element) -> Disk:
     images: list[Image] = []
     layer: Element | None = disk
     while layer is not None and (source := _source(layer)) is not None:
-        images.append(Image(source, _format(layer), layer is disk and _is_lasting(disk)))
+        store = layer.find("source/dataStore")
+        data_file = None if store is None else _source(store)
+        images.append(Image(source, _format(layer), layer is disk and _is_lasting(disk), data_file))
         layer = layer.find("backingStore")
     return Disk(tuple(images), is_complete=layer is not None)
 
@@ -84,6 +90,8 @@ def _disk(disk: Element) -> Disk:
 def _format(layer: Element) -> str:
     is_drive = layer.get("device") in ("cdrom", "floppy") and layer.find("source[@dev]") is not None
     if is_drive or layer.find("source[@dir]") is not None:  # Opening a drive could close its tray.
+        return ""
+    if layer.get("type") == "vhostvdpa":  # It is no image, and allows one user.
         return ""
     named = layer.find("driver[@type]" if layer.tag == "disk" else "format[@type]")
     name = "raw" if named is None else named.attrib["type"]
@@ -132,18 +140,31 @@ def _authority(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def backing_of(overlay: File | Remote, name: str, format_name: str) -> Image:
+def backing_of(overlay: File | Remote, name: str, format_name: str) -> Image | None:
     """Return the image that the header of `overlay` names. Without a format there, it is only read as raw."""
-    format_name = format_name or "raw"
-    if found := re.match(r"([\w+]+):(?://(?:[^/@]*@)?([^/?]*)([^?]*))?", name):
-        protocol, authority, path = found.groups("")
-        return Image(Remote(f"{protocol}://{authority}{path}", f"{protocol}://{authority}", name), format_name)
-    if isinstance(overlay, File):
-        return Image(File(posixpath.join(posixpath.dirname(overlay.path), name)), format_name)
+    source = named_in_header(overlay, name)
+    return None if source is None else Image(source, format_name or "raw")
+
+
+def named_in_header(image: File | Remote, name: str) -> File | Remote | None:
+    """Return what a name in the header of `image` refers to. None if it must be neither opened nor shown."""
+    if not name:
+        return None
+    if ":" in name.partition("/")[0]:  # This is how QEMU tells a protocol from a file.
+        return _plain_remote(name)
     if name.startswith("/"):
-        return Image(File(name), format_name)
-    shown, uri = (posixpath.join(posixpath.dirname(text), name) for text in (overlay.name, overlay.uri))
-    return Image(Remote(shown, overlay.server, uri), format_name)
+        return File(name)
+    if isinstance(image, File):
+        return File(posixpath.join(posixpath.dirname(image.path), name))
+    return _plain_remote(posixpath.join(posixpath.dirname(image.uri), name))
+
+
+def _plain_remote(uri: str) -> Remote | None:
+    found = _PLAIN_URI.fullmatch(uri)
+    # Any other form may hold a credential, and every user can read the arguments of qemu-img.
+    if found is None or found["protocol"] not in _BY_URI:
+        return None
+    return Remote(uri, found["server"], uri)
 
 
 def hot_plugged_disks(live_xml: str, xml: str) -> list[str]:

@@ -30,17 +30,16 @@ QEMU_CONF = Path("/etc/libvirt/qemu.conf")
 BATCH_S = 0.5
 _NO_DAEMON = re.compile(r"virt(network|storage|secret)d-sock")
 _NOWHERE = "/dev/null"
-_CHARACTER_DEVICES = ("serial", "parallel", "console", "channel")
+_TRIED_DEVICES = frozenset(
+    {"emulator", "controller", "hub", "iommu", "memballoon", "graphics", "video", "sound", "audio"}
+)
+"""The devices that QEMU provides by itself. Any other kind may be backed by something on the host. libvirt would
+either act on that (run a script, open a TPM, hang on a disk), or refuse it because only a real start prepares it."""
 _LEFT_OUT = (
-    ("devices", "interface"),  # libvirt would create a tap device, and run the interface's script.
-    ("devices", "disk[@type='volume']"),  # It would read the volume, with the pool locked.
-    ("devices/disk", "backingStore"),  # That may be a volume, too.
-    ("devices", "tpm/backend[@type='passthrough']/.."),  # It would open the TPM, which allows one user.
-    ("devices", "hostdev[@type='scsi_host']"),  # It would open /dev/vhost-scsi.
-    ("devices/hostdev", "teaming"),  # It names an interface.
-    # A guest's sockets and logs must not depend on when a version of libvirt opens them.
-    *(("devices", f"{tag}/source[@path]/..") for tag in _CHARACTER_DEVICES),
-    ("devices/*", "log"),
+    ("os", "bios"),  # It may refer to a serial port.
+    ("devices/video", "driver"),  # It may name a helper process,
+    ("devices/video/model", "acceleration"),  # and this the helper's GPU.
+    (".", "numatune/memory[@placement='auto']/.."),  # Only a real start asks numad.
 )
 
 
@@ -59,23 +58,31 @@ Answer = QemuUser | File | bool
 
 
 def trial_of(xml: str) -> Trial | None:
-    """Return the question about a definition, without the parts that libvirt would act on; None if it is not QEMU's."""
+    """Return the question about a definition, reduced to what works without a real start; None if it is not QEMU's."""
     domain = parsed(xml)
     if domain.get("type") not in ("kvm", "qemu"):
         return None
+    for devices in domain.iterfind("devices"):
+        devices[:] = [device for device in devices if device.tag in _TRIED_DEVICES]
+    for vcpu in domain.iterfind("vcpu[@placement='auto']"):
+        vcpu.set("placement", "static")
     for parents, children in _LEFT_OUT:
         for parent in domain.findall(parents):
             for child in parent.findall(children):
                 parent.remove(child)
-    # libvirt would look at these files, and one of its threads would hang with their storage.
-    for attribute in ("file", "dev"):
-        for source in (*domain.iterfind("devices/disk/source"), *domain.iterfind("os/nvram/source")):
-            if attribute in source.attrib:
-                source.set(attribute, _NOWHERE)
     for nvram in domain.iterfind("os/nvram"):
-        if nvram.find("source") is None:
-            nvram.text = _NOWHERE
+        _point_nowhere(nvram)
     return Trial(ET.tostring(domain, encoding="unicode"))
+
+
+def _point_nowhere(nvram: ET.Element) -> None:
+    """libvirt would look at the file, and one of its threads would hang with its storage."""
+    source = nvram.find("source")
+    if source is None:
+        nvram.text = _NOWHERE
+        return
+    for attribute in source.attrib.keys() & {"file", "dev"}:
+        source.set(attribute, _NOWHERE)
 
 
 class Asker:

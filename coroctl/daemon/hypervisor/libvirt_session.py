@@ -291,9 +291,11 @@ class Session:
         self._reach(domain, frozenset({State.RUNNING}), domain.resume)
 
     def shutdown(self, uuid: str) -> None:
-        if (domain := self.find(uuid)) is not None:
-            self._wake(domain)
-            self._reach(domain, frozenset({State.OFF}), domain.shutdown)
+        """Ask the guest's agent, or else press the power button. A silent agent blocks the call for up to 60 s."""
+        with self._own_connection() as connection:
+            if (domain := self._if_there(lambda: connection.lookupByUUIDString(uuid))) is not None:
+                self._wake(domain)
+                self._reach(domain, frozenset({State.OFF}), domain.shutdown)
 
     def destroy(self, uuid: str) -> None:
         domain = self.find(uuid)
@@ -329,16 +331,21 @@ class Session:
         return runs and job.get("operation") != virt.VIR_DOMAIN_JOB_OPERATION_BACKUP
 
     def migrate(self, uuid: str, route: Route) -> None:
-        """Migrate on a separate connection: libvirtd takes five calls at once from each, and this one may take long."""
-        connection = self._virt.open(self._uri)
-        try:
-            with contextlib.suppress(self._virt.libvirtError):
-                connection.setKeepAlive(KEEPALIVE_S, KEEPALIVE_TIMES)
+        with self._own_connection() as connection:
             way = {self._virt.VIR_MIGRATE_PARAM_URI: route.memory} if route.memory else {}
             unsafe = self._virt.VIR_MIGRATE_UNSAFE if route.unsafe else 0
             connection.lookupByUUIDString(uuid).migrateToURI3(
                 route.uri, way, migration_flags(self._virt, route.uri) | unsafe
             )
+
+    @contextlib.contextmanager
+    def _own_connection(self) -> Iterator[Any]:
+        """Yield a connection for a call that may take long: libvirtd takes only five calls at once from each."""
+        connection = self._virt.open(self._uri)
+        try:
+            with contextlib.suppress(self._virt.libvirtError):
+                connection.setKeepAlive(KEEPALIVE_S, KEEPALIVE_TIMES)
+            yield connection
         finally:
             connection.close()
 

@@ -28,17 +28,20 @@ _SCRIPT = str(Path(__file__).with_name("run_probes.py"))
 _INFO = ("qemu-img", "info", "--force-share", "--output=json")
 """Without --backing-chain: the next image may be on another storage, and is not probed if its format is not given."""
 
+Ids = tuple[int | str, int | str]
+"""A user and a group. A string is as in a seclabel; `run_probes` looks it up, since that may hang."""
+
 
 class QemuUser(NamedTuple):
-    ids: tuple[int, int] | None = None
-    """The user and the group. None: those of the daemon."""
+    ids: Ids | None = None
+    """None: those of the daemon."""
     is_given_files: bool = False
     """libvirt makes this user the owner of a VM's files when it starts the VM (dynamic_ownership)."""
 
 
 class Probe(NamedTuple):
     commands: tuple[tuple[str, ...], ...] = ()
-    user: tuple[int, int] | None = None
+    user: Ids | None = None
     chowned: str = ""
     """The file that libvirt would give to the user."""
     addresses: tuple[tuple[str, int], ...] = ()
@@ -49,6 +52,8 @@ class Opened(NamedTuple):
     backing: str = ""
     """The backing file, as the image's header names it."""
     backing_format: str = ""
+    data_file: str = ""
+    """The external data file, which qemu-img names but does not open."""
 
 
 def of_file(path: str, format_name: str, user: QemuUser, *, is_device: bool) -> Probe:
@@ -115,9 +120,12 @@ def _answer(probe: Probe, code: int | None, output: str, errors: str) -> Opened 
         info = json.loads(output)
     except ValueError:
         return Fault("cannot be checked: the output of qemu-img is not JSON")
-    if info.get("format-specific", {}).get("data", {}).get("corrupt"):
+    details = info.get("format-specific", {}).get("data", {})
+    if details.get("corrupt"):
         return Fault("it is marked as corrupt")
-    return Opened(info.get("backing-filename", ""), info.get("backing-filename-format", ""))
+    return Opened(
+        info.get("backing-filename", ""), info.get("backing-filename-format", ""), details.get("data-file", "")
+    )
 
 
 def _last_line(text: str) -> str:

@@ -9,15 +9,17 @@ It waits for every program that it has killed. So while one is stuck in the kern
 
 from __future__ import annotations
 
+import grp
 import json
 import os
 import pwd
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 
 Result = dict[str, int | str | None]
-User = list[int] | None
+User = tuple[int, int] | None
 
 BATCH_S = 1.0
 """After this time no further probe is begun, so that the caller gets its first answers soon."""
@@ -39,14 +41,32 @@ def main(file: str, inode: str) -> None:
                 break
 
 
-def _as_qemu(limit_s: float, commands: list[list[str]], user: User, chowned: str, **_: object) -> Result:
+def _as_qemu(
+    limit_s: float, commands: list[list[str]], user: list[int | str] | None, chowned: str, **_: object
+) -> Result:
     """Run the commands as QEMU's user, or as root if libvirt would first give the file to that user."""
-    result = _run(commands, user, limit_s)
+    try:
+        ids = (_id(user[0], pwd.getpwnam), _id(user[1], grp.getgrnam)) if user else None
+    except ValueError as error:
+        return _result(1, errors=str(error))
+    result = _run(commands, ids, limit_s)
     is_denied = "Permission denied" in str(result["errors"])
     # libvirt changes the owner of the file, but not of the directories above it.
-    if is_denied and chowned and _run([["stat", "-L", "--", chowned]], user, limit_s)["code"] == 0:
+    if is_denied and chowned and _run([["stat", "-L", "--", chowned]], ids, limit_s)["code"] == 0:
         return _run(commands, None, limit_s)
     return result
+
+
+def _id(name: int | str, look_up: Callable[[str], pwd.struct_passwd | grp.struct_group]) -> int:
+    """Return the number of a user or a group. As in libvirt, a name comes first, unless there is a plus sign."""
+    if isinstance(name, int):
+        return name
+    try:
+        return int(name if name.startswith("+") else look_up(name)[2])
+    except (KeyError, ValueError):
+        if not name.isdecimal():
+            raise ValueError(f"the seclabel's user or group {name} does not exist") from None
+        return int(name)
 
 
 def _run(commands: list[list[str]], user: User, limit_s: float) -> Result:

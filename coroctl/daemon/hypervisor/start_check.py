@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from coroctl.daemon.hypervisor.definition import parsed, xml_of
-from coroctl.daemon.hypervisor.disks import Disk, File, Image, Remote, Volume, backing_of, disks_of
+from coroctl.daemon.hypervisor.disks import Disk, File, Image, Remote, Volume, backing_of, disks_of, named_in_header
 from coroctl.daemon.hypervisor.interface import HypervisorError, State
 from coroctl.daemon.hypervisor.lane import Fault, Lane
 from coroctl.daemon.hypervisor.libvirt_checks import Answer, Asker, Question, Trial, WhoRunsQemu, trial_of
@@ -21,6 +21,7 @@ from coroctl.daemon.worker_thread import on_thread
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from xml.etree.ElementTree import Element
 
     from coroctl.daemon.hypervisor.lane import Freshness
     from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
@@ -51,6 +52,8 @@ class Needs(NamedTuple):
     disks: tuple[Disk, ...] = ()
     requirements: tuple[Requirement, ...] = ()
     trial: Trial | None = None
+    user: QemuUser | None = None
+    """The VM's own user, in place of the one in qemu.conf."""
     defect: str = ""
     """Why the definition cannot be read."""
 
@@ -61,9 +64,17 @@ def needs_of(text: str) -> Needs:
     try:
         domain = parsed(xml)
         name, uuid, emulator = (domain.findtext(path, "").strip() for path in ("name", "uuid", "devices/emulator"))
-        return Needs(name, uuid, emulator, disks_of(domain), requirements_of(domain), trial_of(xml))
+        return Needs(name, uuid, emulator, disks_of(domain), requirements_of(domain), trial_of(xml), _own_user(domain))
     except (HypervisorError, ValueError) as error:
         return Needs(defect=str(error))
+
+
+def _own_user(domain: Element) -> QemuUser | None:
+    seclabel = domain.find("seclabel[@type='static'][@model='dac']")
+    if seclabel is None:
+        return None
+    user, _, group = seclabel.findtext("label", "").strip().partition(":")
+    return QemuUser((user, group), is_given_files=seclabel.get("relabel") == "yes")
 
 
 @dataclass
@@ -123,6 +134,8 @@ class StartCheck:
         user = found.take("an answer from libvirt", view.user)
         if not isinstance(user, QemuUser):
             return found
+        if needs.user is not None and user.ids is not None:  # Without the DAC driver, libvirt changes no user.
+            user = QemuUser(needs.user.ids, user.is_given_files and needs.user.is_given_files)
         for disk in needs.disks:
             self._check_disk(disk, user, found)
         for requirement in needs.requirements:
@@ -146,10 +159,13 @@ class StartCheck:
             opened = self._open(what, source, image, user, found)
             if opened is None:
                 return
+            data_file = image.data_file or named_in_header(source, opened.data_file)
+            if isinstance(data_file, File):
+                self._open(f"data file {data_file.path}", data_file, Image(data_file, ""), user, found)
             if named:
                 image = named.pop(0)
-            elif opened.backing and not disk.is_complete:
-                image = backing_of(source, opened.backing, opened.backing_format)
+            elif not disk.is_complete and (backing := backing_of(source, opened.backing, opened.backing_format)):
+                image = backing
             else:
                 return
         found.add(f"an end of the backing chain of {what}")

@@ -6,7 +6,9 @@ import asyncio
 import contextlib
 import errno
 import fcntl
+import grp
 import os
+import pwd
 import shutil
 import socket
 import stat
@@ -14,6 +16,7 @@ import subprocess
 import tempfile
 import threading
 from pathlib import Path, PurePosixPath
+from xml.etree import ElementTree as ET
 
 import pytest
 
@@ -28,6 +31,7 @@ from coroctl.daemon.hypervisor import (
     storage,
 )
 from coroctl.daemon.hypervisor.definition_store import DefinitionStore
+from coroctl.daemon.hypervisor.disks import File, Remote, named_in_header
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
 from coroctl.daemon.hypervisor.probes import QemuUser
 from coroctl.daemon.hypervisor.vm_watch import OWNER_LACKS, VmWatch
@@ -574,4 +578,114 @@ def test_libvirt_is_not_shown_what_it_would_act_on():
     )
     shown = libvirt_checks.trial_of(xml.replace("<devices>", "<os><nvram>/touched</nvram></os><devices>")).xml
     assert "touched" not in shown
-    assert (shown.count("<disk"), shown.count("<serial"), shown.count("qxl")) == (2, 1, 1)
+    assert "qxl" in shown
+
+
+def test_the_trial_keeps_the_machine_and_nothing_that_only_a_real_start_prepares():
+    machine = "<type machine='q35'>hvm</type><loader>/code.fd</loader>"
+    cpu = "<cpu><model>EPYC</model></cpu>"
+    emulated = "<emulator>/qemu</emulator><controller type='usb'/><graphics type='spice'/>"
+    whole = f"""<domain type='kvm'><vcpu placement='auto'>2</vcpu><numatune><memory placement='auto'/></numatune>
+      <os>{machine}<bios useserial='yes'/></os>{cpu}<devices>{emulated}
+      <video><driver name='vhostuser'/><model type='virtio'><acceleration rendernode='/gpu'/></model></video>
+      <hostdev type='usb'><source><vendor id='0x046d'/><product id='0xc52b'/></source></hostdev>
+      <hostdev type='pci'><source><address bus='0x06' slot='0x12'/></source></hostdev>
+      <disk type='vhostvdpa'><source dev='/dev/vhost-vdpa-0'/></disk>
+      <serial type='file'><source path='/log'/></serial><invented-later/></devices></domain>"""
+    reduced = f"""<domain type='kvm'><vcpu placement='static'>2</vcpu><os>{machine}</os>{cpu}
+      <devices>{emulated}<video><model type='virtio'/></video></devices></domain>"""
+    shown = libvirt_checks.trial_of(whole).xml
+    assert ET.canonicalize(shown, strip_text=True) == ET.canonicalize(reduced, strip_text=True)
+
+
+def test_the_trial_keeps_numa_nodes_that_are_named():
+    assert (
+        "nodeset"
+        in libvirt_checks.trial_of("<domain type='kvm'><numatune><memory nodeset='3'/></numatune></domain>").xml
+    )
+
+
+async def test_a_vdpa_disk_must_exist_and_is_not_opened(node, runs, tmp_path):
+    needs = domain(f"<disk type='vhostvdpa'><driver type='raw'/><source dev='{tmp_path}/vdpa'/></disk>")
+    async with node:
+        assert await node.lacks(needs) == f"disk {tmp_path}/vdpa"
+        (tmp_path / "vdpa").touch()
+        assert await node.lacks(needs) == ""
+        assert runs == []
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "iscsi://user%hidden@server/iqn.a/1",
+        "iscsi://server/iqn.a/1",
+        "rbd:pool/base:id=admin:key=hidden",
+        "https://user:hidden@server/base",
+        "https://user:hid/den@server/base",
+        "https://server/base?token=hidden",
+        "base?token=hidden",
+        "ssh://server/base",
+        'json:{"driver":"https","url":"https://server/base","cookie":"hidden"}',
+    ],
+)
+def test_a_name_in_a_header_that_may_need_or_hold_a_credential_is_not_followed(name):
+    assert named_in_header(Remote("top", "https://server", "https://server/top"), name) is None
+
+
+def test_a_plain_name_in_a_header_is_followed():
+    top = Remote("top", "https://server:443", "https://server:443/images/top")
+    assert named_in_header(top, "base").uri == "https://server:443/images/base"
+    assert named_in_header(top, "/a:b") == File("/a:b")
+    assert named_in_header(File("/top"), "nbd://[::1]:99/a") == (
+        "nbd://[::1]:99/a",
+        "nbd://[::1]:99",
+        "nbd://[::1]:99/a",
+        (),
+    )
+
+
+async def test_a_credential_in_a_header_reaches_no_program(node, runs, tmp_path):
+    async with node:
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            base = f"iscsi://user%hidden@127.0.0.1:{server.getsockname()[1]}/iqn.a/1"
+            assert await node.lacks(domain(disk(image(tmp_path / "top", base)))) == ""
+        assert len(runs) == 1
+        assert "hidden" not in str(runs)
+
+
+async def test_an_external_data_file_must_exist(node, tmp_path):
+    top, data = tmp_path / "top", tmp_path / "data"
+    words = ("create", "-q", "-f", "qcow2", "-o", f"data_file={data}", top, "1M")
+    assert await (await asyncio.create_subprocess_exec(QEMU_IMG, *words)).wait() == 0
+    store = f"<dataStore type='file'><source file='{tmp_path}/moved'/></dataStore>"
+    named = domain(f"<disk><driver type='qcow2'/><source file='{top}'>{store}</source></disk>")
+    async with node:
+        assert await node.lacks(domain(disk(top))) == ""
+        assert await node.lacks(named) == f"data file {tmp_path}/moved"
+        data.rename(tmp_path / "moved")
+        # Before July 2024, qemu-img opened the data file, and failed by itself.
+        assert await node.lacks(domain(disk(top))) in (f"data file {data}", f"disk {top} (No such file or directory)")
+
+
+@needs_root
+async def test_a_vm_with_a_user_of_its_own_is_checked_as_that_user(node, monkeypatch):
+    def labelled(label, relabel="no"):
+        seclabel = f"<seclabel type='static' model='dac' relabel='{relabel}'><label>{label}</label></seclabel>"
+        return domain(disk(private)).replace("<devices>", f"{seclabel}<devices>")
+
+    monkeypatch.setattr(libvirt_checks, "_qemu_user", lambda _: QemuUser((4711, 4711), is_given_files=True))
+    by_name = f"{pwd.getpwuid(NOBODY[0]).pw_name}:{grp.getgrgid(NOBODY[1]).gr_name}"
+    async with node:
+        with tempfile.TemporaryDirectory() as name:
+            private = image(Path(name, "private"))
+            private.chmod(0o600)
+            for path in (private, name):
+                os.chown(path, *NOBODY)
+            denied = f"disk {private} (Permission denied)"
+            assert await node.lacks(domain(disk(private))) == denied
+            for label in ("+65534:+65534", "65534:65534", by_name):
+                assert await node.lacks(labelled(label)) == ""
+            assert "user or group no-such-user does not exist" in await node.lacks(labelled("no-such-user:+0"))
+            os.chown(private, 0, 0)
+            assert await node.lacks(labelled(by_name)) == denied
+            assert await node.lacks(labelled(by_name, relabel="yes")) == ""
