@@ -715,7 +715,7 @@ complete -c coroctl -n '_shtab_coroctl_using vm start' -l expect -x -d 'refuse i
 complete -c coroctl -n '_shtab_coroctl_using vm start' -l asked-by -x -d 'the name to record in the event log'
 complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a vms -d 'list the managed VMs with their node and state'
 complete -c coroctl -n '_shtab_coroctl_using vms' -s h -l help -d 'show this help message and exit'
-complete -c coroctl -n '_shtab_coroctl_using vms' -l json -d 'machines, recovery, notices and inventory (see coroctl help sockets)'
+complete -c coroctl -n '_shtab_coroctl_using vms' -l json -d 'machines, recovery, notices, inventory and unmanaged (see coroctl help sockets)'
 complete -c coroctl -n '_shtab_coroctl_using vms' -l host -x -d 'use the cluster of that host; repeat to name several of its nodes'
 complete -c coroctl -n '_shtab_coroctl_using vms' -l cluster -x -d 'use the cluster of that name in config.toml'
 complete -c coroctl -n '_shtab_coroctl_using vms' -l ssh -d 'on a node: also read the other nodes'

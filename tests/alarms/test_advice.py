@@ -285,6 +285,8 @@ def test_on_proxmox_no_alarm_advises_a_change_of_the_file(key):
         "accept-data-loss",
         "vm move",
         "vm adopt",
+        "vm stop",
+        "vm start",
         "pause",
     }
 

@@ -22,6 +22,8 @@ NEVER_JSON = {
     "decision.actions.Log",
     "decision.lease_types.AdvertisedState",
     "decision.state.State",
+    "decision.vms.facts.Facts",
+    "decision.vms.state.VmState",
     *(f"decision.vms.actions.{name}" for name in ("Log", "StoreOperations", "StoreWhole")),
     *(f"decision.vms.events.{name}" for name in ("Batch", "DomainRead")),
     *(f"daemon.preflight.inputs.{name}" for name in ("Draft", "Known", "Lookup", "Plan")),

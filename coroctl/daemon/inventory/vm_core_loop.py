@@ -32,7 +32,6 @@ from coroctl.decision.vms.types import Domain, Seen
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 from coroctl.model.vms import Unmanaged, UnmanagedVm
-from coroctl.typed_json import plain
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -175,10 +174,8 @@ class VmCoreLoop:
         answers = dict.fromkeys(hosts) | await self._unmanaged.ask(heard)
         if self._node in hosts:
             answers[self._node] = self._unmanaged_here()
-        found: dict[str, Any] = plain(
-            unmanaged_vms.of_cluster(answers, (self.state or known.vm_state).replica.inventory)
-        )
-        return found
+        inventory = (self.state or known.vm_state).replica.inventory
+        return unmanaged_vms.as_json(unmanaged_vms.of_cluster(answers, inventory))
 
     def _unmanaged_here(self) -> Unmanaged | None:
         """Return None if libvirt may have VMs, and cannot be asked."""

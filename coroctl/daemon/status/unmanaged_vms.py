@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.model.vms import Unmanaged, UnmanagedVm
+from coroctl.typed_json import Json, plain
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -29,6 +30,11 @@ def of_cluster(answers: Mapping[NodeId, Unmanaged | None], inventory: Inventory)
         tuple(sorted(node for node, answer in answers.items() if answer is None)),
         sum(answer.omitted for answer in given),
     )
+
+
+def as_json(unmanaged: Unmanaged) -> Json:
+    found: Json = plain(unmanaged)
+    return found
 
 
 def _not_managed(vms: Iterable[UnmanagedVm], inventory: Inventory) -> list[UnmanagedVm]:
