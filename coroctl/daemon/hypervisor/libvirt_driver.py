@@ -3,7 +3,8 @@
 A call into libvirt blocks for as long as libvirtd, or the qemu behind it, does not answer, and nothing can interrupt
 it. So each call has a thread of its own, which is left behind when time is up. Until that call returns, its VM gets no
 second one; its connection gets no further ones, for libvirtd takes five at once from each. Only a pause is made beside
-a migration: that may not end for half a minute when the other node is lost, and libvirt allows it.
+a migration: that may not end for half a minute when the other node is lost, and libvirt allows it. Likewise, neither
+a pause nor a destroy waits for a request to shut down, which a silent guest agent blocks for a minute.
 """
 
 from __future__ import annotations
@@ -41,7 +42,9 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-PAUSE, MIGRATE = "pause", "migrate"
+PAUSE, MIGRATE, SHUT_DOWN, DESTROY = "pause", "migrate", "shut down", "destroy"
+_OVERTAKEN_BY = {MIGRATE: (PAUSE,), SHUT_DOWN: (PAUSE, DESTROY)}
+"""The calls that may take long, each with those that do not wait for it."""
 
 URI = "qemu:///system"
 RETRY_S = (0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0)
@@ -117,8 +120,8 @@ class Libvirt:
         self._free_mib = 0
         self._shown = asyncio.Event()
         """Set, and replaced by a new event, with each change."""
-        self._calls: dict[tuple[str, bool], _Call] = {}
-        """Calls by VM, and whether it is a migration: a pause does not wait for a migration."""
+        self._calls: dict[tuple[str, str], _Call] = {}
+        """Calls by VM and verb."""
 
     def begin(self, happened: Callable[[Incident], None] = lambda _: None) -> None:
         """Connect, and reconnect whenever the connection is lost. libvirt takes 18 MiB from then on."""
@@ -191,7 +194,7 @@ class Libvirt:
 
     async def shutdown(self, vm: Vm) -> None:
         """Ask the guest to end. Its end is reported like any change."""
-        await self._do("shut down", vm, BRIEF_S, Session.shutdown)
+        await self._do(SHUT_DOWN, vm, BRIEF_S, Session.shutdown)
 
     async def stop(self, vm: Vm, grace_s: float, is_withdrawn: Callable[[], bool] = lambda: False) -> None:
         """Ask the guest to end, and destroy the VM if it has not ended within that time, unless `is_withdrawn`."""
@@ -200,8 +203,9 @@ class Libvirt:
         can_end = not _stands_still(self._domains.get(vm.uuid))
         while can_end and self._loop.time() < deadline and not is_withdrawn():
             # A request that fails or hangs, as with a guest agent that is not up yet, does not cost the guest its time.
-            with contextlib.suppress(HypervisorError, HypervisorUnknown):
-                await self.shutdown(vm)
+            with contextlib.suppress(HypervisorError, HypervisorUnknown, TimeoutError):
+                async with asyncio.timeout_at(deadline):
+                    await self.shutdown(vm)
             if await self._ends_by(vm, min(deadline, self._loop.time() + ASK_AGAIN_S)):
                 break
         if is_withdrawn():
@@ -222,7 +226,7 @@ class Libvirt:
 
     async def destroy(self, vm: Vm) -> None:
         """End the VM's process at once. The VM stays defined if it is persistent."""
-        await self._do("destroy", vm, END_S, Session.destroy)
+        await self._do(DESTROY, vm, END_S, Session.destroy)
 
     async def autostart_off(self, vm: Vm) -> None:
         """Keep libvirtd from starting the VM at boot."""
@@ -268,7 +272,7 @@ class Libvirt:
         if session is not None:
             deadline = self._loop.time() + ABORT_S
             await _answered(self._begin_thread(f"abort {vm.name}", partial(session.abort, vm.uuid)), deadline)
-            if (under_way := self._calls.get((vm.uuid, True))) is not None:
+            if (under_way := self._calls.get((vm.uuid, MIGRATE))) is not None:
                 await _answered(under_way.answer, deadline)
 
     async def _do(self, verb: str, vm: Vm, timeout_s: float, change: Callable[[Session, str], None]) -> None:
@@ -285,19 +289,26 @@ class Libvirt:
         deadline = self._loop.time() + timeout_s
         while True:
             session = await self._ready(what, deadline)
-            former = self._calls.get((vm.uuid, False)) or (None if verb == PAUSE else self._calls.get((vm.uuid, True)))
+            former = self._in_the_way(verb, vm)
             if former is None:
                 break
             if not await _answered(former.answer, deadline):
                 raise HypervisorError(f"{what}: not started, because libvirtd is still busy with: {former.what}")
         answer = self._begin_thread(what, lambda: _made(what, partial(work, session)))
-        key = vm.uuid, verb == MIGRATE
+        key = vm.uuid, verb
         self._calls[key] = _Call(what, answer)  # type: ignore[arg-type]
         answer.add_done_callback(lambda _: self._calls.pop(key))
         if not await _answered(answer, deadline):
-            self._replace(session)
+            if verb != SHUT_DOWN:  # That hangs on a connection of its own.
+                self._replace(session)
             raise HypervisorUnknown(what, f"libvirtd has not answered within {timeout_s:g} s", is_pending=True)
         return answer.result()
+
+    def _in_the_way(self, verb: str, vm: Vm) -> _Call | None:
+        for (uuid, under_way), call in self._calls.items():
+            if uuid == vm.uuid and verb not in _OVERTAKEN_BY.get(under_way, ()):
+                return call
+        return None
 
     async def _ready(self, what: str, deadline: float) -> Session:
         """Return the connection. Wait for a new one, unless libvirtd is known to be away."""

@@ -276,6 +276,33 @@ async def test_a_guest_that_is_still_booting_is_asked_again(monkeypatch, is_refu
         assert (await hypervisor.named("vm1")).reason == "shutdown"
 
 
+async def test_a_silent_guest_agent_holds_up_neither_the_connection_nor_a_pause_nor_the_destroy(monkeypatch):
+    is_asked, may_return, connections = threading.Event(), threading.Event(), []
+
+    def silent(domain):
+        connections.append(domain.connect())
+        is_asked.set()
+        may_return.wait()
+
+    monkeypatch.setattr(libvirt.virDomain, "shutdown", silent)
+    monkeypatch.setattr(libvirt_driver, "BRIEF_S", 1000)
+    async with one_machine() as (hypervisor, heard):
+        await hypervisor.start(VM1)
+        asking = asyncio.create_task(hypervisor.shutdown(VM1))
+        try:
+            assert await asyncio.to_thread(is_asked.wait, 100)
+            assert connections[0] is not hypervisor._session._connection
+            await hypervisor.pause(VM1)
+            assert heard.states()["vm1"] is State.PAUSED
+            libvirt.open(URI).lookupByName("vm1").resume()
+            await heard.wait(State.RUNNING, "vm1")
+            await asyncio.wait_for(hypervisor.stop(VM1, grace_s=0.1), 100)
+            assert (heard.states()["vm1"], len(connections)) == (State.OFF, 1)
+        finally:
+            may_return.set()
+            await asking
+
+
 async def test_a_paused_guest_is_not_waited_for() -> None:
     async with one_machine() as (hypervisor, heard):
         await hypervisor.start(VM1)
