@@ -20,6 +20,8 @@ from coroctl.cli.commands import what_if
 from coroctl.decision.events import NodeChecked
 from coroctl.decision.lease_types import Reason
 from coroctl.decision.settings import Fencing, Member
+from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE
+from coroctl.decision.vms.master.placement import KEPT_OFF
 from coroctl.errors import CoroctlError
 from coroctl.model import Attachment, NodeStatus, Replica, ReplicaHealth
 from coroctl.sim.clock import SECOND
@@ -266,6 +268,16 @@ def test_the_median_of_the_measured_times_counts(state):
     found = forecast(*state, MASTER_FAILS, times)
     assert (round(found.service.ready_s), round(found.moves[0].after_s)) == (7, 14)
     assert codes(found.assumptions) == ["service-start-measured", "fence-time-measured", "vm-start-measured"]
+
+
+@pytest.mark.parametrize(
+    ("why", "between"),
+    [(KEPT_OFF, "machine-defined"), (MOVED, "machine-wanted-running"), (MOVED_LIVE, "machine-crashed")],
+)
+def test_a_grant_that_starts_nothing_is_not_measured(why, between):
+    events = [(1, "machine-granted", {"of": 2, "text": why}), (14, between, {}), (15, "machine-started", {})]
+    records = (Record(1, at, at, event, "info", {"machine": "db", **details}) for at, event, details in events)
+    assert measured(records) == Times()
 
 
 def test_no_two_notes_share_a_code():

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.actions import Step
 from coroctl.decision.vms.actions import VmCommand
+from coroctl.decision.vms.master.placement import KEPT_OFF
 from coroctl.sim.clock import SECOND
 from coroctl.sim.world import hypervisor, services, vm_core
 
@@ -22,6 +23,8 @@ RECENT = 9
 _STEPS = {Step.START_SERVICE.value: "start", Step.CHECK_PORTS.value: "ports", Step.STOP_SERVICE.value: "stop"}
 _ENDS = {"fenced": "fencing", "machine-started": "machine-granted"}
 """The events that end a duration, and those that begin it."""
+_INTERRUPTIONS = ("machine-wanted-off", "machine-wanted-running", "machine-ended", "machine-crashed")
+"""The start that follows one of these is not the one for which the VM was granted."""
 
 
 class Times(NamedTuple):
@@ -59,6 +62,8 @@ def measured(records: Iterable[Record]) -> Times:
         took_ms = record.details.get("took_ms")
         if record.event == "step" and record.text("step") in _STEPS and isinstance(took_ms, int | float):
             found[_STEPS[record.text("step")]].append(took_ms / 1000)
+        elif record.event in _INTERRUPTIONS or record.text("text") == KEPT_OFF:
+            begun.pop(("machine-granted", about), None)
         elif record.event in _ENDS.values():
             begun[record.event, about] = record
         elif (first := begun.pop((_ENDS.get(record.event, ""), about), None)) is not None:
