@@ -89,10 +89,13 @@ class VmView(NamedTuple):
         if (move := self.last_move) is None:
             return ""
         ends = [f"{word} {name(node)}" for word, node in (("from", move.source), ("to", move.target)) if node]
-        # That reason is stored with the grant, before anybody knows whether the start succeeds.
         has_started = self.seen_on == self.node and self.seen in ("running", "paused") and not self.failed_on
-        why = "assigned for a start" if move.why == RECOVERY and not has_started else worded(move.why)
-        return f"{' '.join(ends)}: {why}"
+        return f"{' '.join(ends)}: {shown_reason(move.why, has_started=has_started)}"
+
+
+def shown_reason(why: str, *, has_started: bool) -> str:
+    """Word the reason of a move. RECOVERY is stored with the grant, before anybody knows whether the start succeeds."""
+    return "assigned for a start" if why == RECOVERY and not has_started else worded(why)
 
 
 def memory_text(mib: int) -> str:

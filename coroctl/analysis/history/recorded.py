@@ -7,11 +7,14 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.incidents.reading.names import node_ids
 from coroctl.analysis.history.incidents.states import states_between
+from coroctl.analysis.vms import shown_reason
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
+from coroctl.changes import ChangeKind
+from coroctl.decision.vms.types import RECOVERY
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Mapping
 
     from coroctl.analysis.history.incidents.values import Analysis, Clue
 
@@ -19,6 +22,9 @@ NEAR_S: Final = 10.0
 """What a node records within this time belongs to the same start or shutdown."""
 GRANTED_S: Final = 60.0
 """VMs that are assigned to a node within this time belong together, unless a node has failed in between."""
+SKEW_S: Final = 1.0
+"""By so much a node's record of an effect may precede another node's record of its cause."""
+_REQUESTS: Final = {"machine-wanted-off": ChangeKind.VM_STOP, "machine-wanted-running": ChangeKind.VM_START}
 
 
 class Recorded:
@@ -55,8 +61,63 @@ def single_events(recorded: Recorded, analysis: Analysis) -> Iterator[tuple[Clue
     changes = set(map(id, recorded.changes))
     for one in filter(is_single, recorded.all):
         if (one.code != "changed" or id(one) in changes) and not _is_expected(one, recorded, analysis):
-            yield (one,)
-    yield from _granted(recorded)
+            yield (_with_author(one, recorded),)
+    recoveries = _recoveries(recorded, analysis)
+    yield from _granted(recorded, recoveries)
+    yield from ((event,) for event in _starts_and_stops(recorded, recoveries))
+
+
+def _with_author(event: Clue, recorded: Recorded) -> Clue:
+    """Add who has asked for the stop or start of a VM. Only the node that received the request records that."""
+    kind = _REQUESTS.get(event.code)
+    if kind is None or event.fields.get("text"):  # With a text, it was started outside corolistener.
+        return event
+    requests = [
+        request
+        for request in recorded.of("asked")
+        if request.fields.get("verb") == kind.value
+        and request.fields.get("text", "") in ("", event.fields.get("machine"))
+        and -SKEW_S <= event.at - request.at < NEAR_S
+    ]
+    if not requests:
+        return event
+    nearest = min(requests, key=lambda request: abs(event.at - request.at))
+    return event._replace(fields={**event.fields, "by": nearest.fields.get("by")})
+
+
+def _recoveries(recorded: Recorded, analysis: Analysis) -> dict[int, Clue]:
+    """Return the event with which a VM's new node confirmed its start, by the `id` of each grant that has one."""
+    grants: dict[tuple[str, str | None], list[Clue]] = {}
+    for grant in recorded.of("machine-granted"):
+        for node in node_ids(grant.fields.get("of")):
+            grants.setdefault((_machine(grant), analysis.names.get(node)), []).append(grant)
+    found: dict[int, Clue] = {}
+    for start in recorded.of("recovered"):
+        earlier = [grant for grant in grants.get((_machine(start), start.node), ()) if grant.at <= start.at + SKEW_S]
+        if earlier:
+            found.setdefault(id(earlier[-1]), start)  # A restart after a crash records the same event again.
+    return found
+
+
+def _starts_and_stops(recorded: Recorded, recoveries: Mapping[int, Clue]) -> Iterator[Clue]:
+    """Yield each start and stop of a VM by corolistener, except the starts that are shown as recoveries."""
+    shown: dict[tuple[str, str], list[float]] = {}
+    for recovery in recoveries.values():
+        shown.setdefault((_machine(recovery), recovery.node), []).append(recovery.at)
+    for start in recorded.of("machine-started"):
+        if not any(abs(start.at - at) < SKEW_S for at in shown.get((_machine(start), start.node), ())):
+            yield start
+    yield from recorded.of("machine-stopped")
+
+
+def _machine(event: Clue) -> str:
+    return str(event.fields.get("machine"))
+
+
+def _with_outcome(grant: Clue, *, has_started: bool) -> Clue:
+    if grant.fields.get("text") != RECOVERY:
+        return grant
+    return grant._replace(fields={**grant.fields, "text": shown_reason(RECOVERY, has_started=has_started)})
 
 
 def _is_expected(event: Clue, recorded: Recorded, analysis: Analysis) -> bool:
@@ -73,9 +134,9 @@ def _is_expected(event: Clue, recorded: Recorded, analysis: Analysis) -> bool:
     return event.code == "suspended" and bool(recorded.near(event, "incarnation"))
 
 
-def _granted(recorded: Recorded) -> Iterator[tuple[Clue, ...]]:
+def _granted(recorded: Recorded, recoveries: Mapping[int, Clue]) -> Iterator[tuple[Clue, ...]]:
     """Yield which VMs were assigned to which node: those with the same cause together."""
-    waiting = recorded.of("machine-granted")
+    waiting = [_with_outcome(grant, has_started=id(grant) in recoveries) for grant in recorded.of("machine-granted")]
     while waiting:
         first = waiting[0]
         until = min([first.at + GRANTED_S, *(one.at for one in recorded.of("node-failed") if one.at > first.at)])

@@ -154,8 +154,11 @@ IN_HISTORY: Final = {
         Row("node-failed/shutdown", INFO, "{of:node} shut down cleanly, with no VM running"),
         Row("machine-adopted", INFO, "{machine} on {of:node} is now managed"),
         Row("machine-forgotten", INFO, "{machine} is no longer managed[: {text}]"),
-        Row("machine-wanted-off", INFO, "{machine} is to be stopped, and kept off"),
-        Row("machine-wanted-running", INFO, "{machine} is kept running from now on[: {text}]"),
+        Row("machine-wanted-off", INFO, "{machine} is to be stopped, and kept off[, as requested by {by}]"),
+        Row(
+            "machine-wanted-running", INFO, "{machine} is kept running from now on[, as requested by {by}][: {text}]"
+        ),
+        Row("machine-ended", WARNING, "{machine} stopped on {who}: {text}"),
         Row("machine-stayed", WARNING, "{machine} was not migrated: {text}"),
         Row("machine-command-failed", WARNING, "libvirt on {who} failed for {machine}: {text}"),
     ),
@@ -221,7 +224,6 @@ ONLY_IN_LOG: Final = {
         Row("machine-defined", INFO, "{who} defined {machine}"),
         Row("machine-started", INFO, "{who} started {machine}"),
         Row("machine-stopped", INFO, "{who} stopped {machine}[: {text}]"),
-        Row("machine-ended", INFO, "{machine} stopped on {who}: {text}"),
         Row("machine-paused", WARNING, "{who} paused {machine}"),
         Row("machine-resumed", OK, "{who} resumed {machine}"),
         Row("machine-destroyed", INFO, "{who} removed its copy of {machine}, which belongs to another node"),

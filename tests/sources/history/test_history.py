@@ -339,7 +339,46 @@ def test_vms_that_move_together() -> None:
     granted = [
         record(TWO, 10 + n, "machine-granted", machine=name, of=3, text="recovered") for n, name in enumerate(names)
     ]
-    assert told(*granted) == ["db, mail and web1 assigned to node3: recovered"]
+    started = [event for name in names for event in recovery(THREE, 15, name)]
+    assert told(*granted, *started) == ["db, mail and web1 assigned to node3: recovered"]
+    assert told(*granted, *recovery(THREE, 15, "db"), *recovery(ONE, 15, "mail")[1:]) == [
+        "db assigned to node3: recovered",
+        "mail and web1 assigned to node3: assigned for a start",
+    ]
+
+
+def recovery(node: NodeId, at: float, name: str) -> list[Record]:
+    return [record(node, at, event, machine=name) for event in ("machine-started", "recovered")]
+
+
+@pytest.mark.parametrize("event", ["machine-ended", "machine-crashed"])
+def test_an_outage_of_a_vm_and_its_restart(event: str) -> None:
+    granted = record(ONE, 10, "machine-granted", machine="db", of=2, text="recovered")
+    ended = record(TWO, 50, event, machine="db", text="it was powered off")
+    assert told(granted, *recovery(TWO, 11, "db"), ended, *recovery(TWO, 52, "db")) == [
+        "db assigned to node2: recovered",
+        "db stopped on node2: it was powered off",
+        "node2 started db",
+    ]
+
+
+def test_a_stop_and_a_start_are_told_with_who_asked_and_the_outcome() -> None:
+    assert told(
+        record(THREE, 10, "asked", actor="uid 0 at node3", verb="machine stop", text="db"),
+        record(TWO, 10.1, "asked", actor="uid 7 at node2", verb="machine stop", text="web"),
+        record(ONE, 10.1, "machine-wanted-off", machine="db", of=2),
+        record(TWO, 14, "machine-stopped", machine="db"),
+        record(TWO, 30, "asked", actor="uid 0 at node2", verb="machine start"),
+        record(ONE, 30.1, "machine-wanted-running", machine="db", of=2),
+        record(TWO, 31, "machine-started", machine="db"),
+        record(ONE, 32, "machine-wanted-running", machine="web", text="it was started outside corolistener"),
+    ) == [
+        "db is to be stopped, and kept off, as requested by root on node3",
+        "node2 stopped db",
+        "db is kept running from now on, as requested by root on node2",
+        "node2 started db",
+        "web is kept running from now on: it was started outside corolistener",
+    ]
 
 
 def test_the_vms_of_two_failures_do_not_move_together() -> None:
@@ -352,7 +391,7 @@ def test_a_start_that_fails_is_told_with_its_reason() -> None:
     granted = [record(TWO, at, "machine-granted", machine="db", of=2, text="recovered") for at in (10, 12)]
     failed = record(TWO, 11, "machine-command-failed", machine="db", text="start: no disk")
     assert told(granted[0], failed, granted[1]) == [
-        "db assigned to node2: recovered",
+        "db assigned to node2: assigned for a start",
         "libvirt on node2 failed for db: start: no disk",
     ]
 
