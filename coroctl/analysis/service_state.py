@@ -6,7 +6,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.standing import Standing, shown_state
-from coroctl.analysis.takeover import alarms_of, obstacles
+from coroctl.analysis.takeover import LACKS_FOR_VM, alarms_of, obstacles
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.model import Role
 
@@ -47,6 +47,8 @@ class NodeService(NamedTuple):
 
 _UNREACHABLE: Final = frozenset({"uplink", "cut-off", "unreachable"})
 """The values of `Node.barred` with which clients cannot reach a master."""
+_BESIDE_THE_SERVICE: Final = frozenset({"not-selected", LACKS_FOR_VM.code, "NO_HYPERVISOR"})
+"""The obstacles that do not make the service unready: a wait for `node_check`, and what only VMs need."""
 
 
 def service_on(snapshot: Snapshot, node: Node) -> NodeService:
@@ -108,7 +110,7 @@ def _transition(snapshot: Snapshot, mastership: Mastership, node: Node) -> Servi
 
 def _of_slave(node: Node, found: list[Obstacle]) -> NodeService:
     for obstacle in found:
-        if obstacle.kind is not Takeover.DOUBTFUL and obstacle.code != "not-selected":
+        if obstacle.kind is not Takeover.DOUBTFUL and obstacle.code not in _BESIDE_THE_SERVICE:
             return NodeService(ServiceState.NOT_READY, obstacle)
     if node.barred == "not-selected":
         return NodeService(ServiceState.WAITING, found[0])

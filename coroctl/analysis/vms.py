@@ -8,8 +8,10 @@ from typing import Annotated, NamedTuple
 from coroctl.catalogue.reasons import worded
 from coroctl.decision.vms.types import RECOVERY
 from coroctl.model import NodeId, VmNotice
+from coroctl.words import agreeing, plural
 
 STOPPED = "stopped by request"
+STOPPED_WITH_ALL = "stopped by --all"
 DORMANT = "off since adoption"
 
 
@@ -55,6 +57,9 @@ class VmView(NamedTuple):
     stopped_by_request: bool = False
     """Whether the VM is wanted off because of ``vm stop``, rather than since its adoption."""
     uuid: str = ""
+    node_silent: bool = False
+    """Whether its node is still a member, but that node's daemon is not heard; `seen` is then its last report."""
+    node_suspended: bool = False
 
     @property
     def state(self) -> str:
@@ -70,15 +75,23 @@ class VmView(NamedTuple):
     @property
     def shown_state(self) -> str:
         """The state for people, which also tells why a VM is off."""
+        # A node that has lost power stays a member until corosync's token expires.
+        if self.node_silent and self.state != "off":
+            return "unknown"
         if self.stopping:
             return "stopping"
         if self.wanted == "off" and self.seen == "unknown":
             return "unknown"
         if self.state == "off":
-            return STOPPED if self.stopped_by_request else DORMANT
+            return STOPPED_WITH_ALL if self.stopped_with_all else STOPPED if self.stopped_by_request else DORMANT
         if self.wanted == "off" and self.state == "starting":
             return "waiting"  # Its new node only defines it.
         return "down" if self.state == "stopped" else self.state
+
+    @property
+    def waits_for_resume(self) -> bool:
+        """Whether the VM should run, and does not because its node is suspended."""
+        return self.node_suspended and self.wanted == "running" and self.shown_state in ("down", "starting", "paused")
 
     @property
     def memory(self) -> str:
@@ -96,6 +109,15 @@ class VmView(NamedTuple):
 def shown_reason(why: str, *, has_started: bool) -> str:
     """Word the reason of a move. RECOVERY is stored with the grant, before anybody knows whether the start succeeds."""
     return "assigned for a start" if why == RECOVERY and not has_started else worded(why)
+
+
+def stopped_vms(managed: int, should_run: int | None, stopped_with_all: int) -> str:
+    """Say that all VMs are off, or that some wait for ``vm start --all``; empty if neither is so."""
+    if stopped_with_all:
+        share = f"{stopped_with_all} of {plural(managed, 'VM')}"
+        them = agreeing(stopped_with_all, "it", "them")
+        return f"{share} stopped by --all; to start {them}, run coroctl vm start --all"
+    return "all VMs are kept off; to start one, run coroctl vm start NAME" if managed and should_run == 0 else ""
 
 
 def memory_text(mib: int) -> str:

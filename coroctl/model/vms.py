@@ -93,6 +93,8 @@ class VmSummary(NamedTuple):
     """How many of them are known to run."""
     outages: tuple[Outage, ...] = ()
     """Without the VMs in `paused`."""
+    stopped_with_all: int = 0
+    """The number of VMs that ``vm start --all`` would start."""
 
 
 class UnmanagedVm(NamedTuple):

@@ -5,6 +5,7 @@ import pytest
 from coroctl.analysis.alarms import State, alarms, all_alarms, judge
 from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.analysis.alarms.verdict import CRITICAL, OK, WARNING, code_of
+from coroctl.analysis.service_state import ServiceState, service_on
 from coroctl.analysis.vms import VmView
 from coroctl.catalogue.alarms import ROWS, only_vms
 from coroctl.catalogue.row import fields_of
@@ -19,7 +20,7 @@ from coroctl.decision.vms.inventory import Inventory, Move
 from coroctl.decision.vms.master.placement import KEPT_OFF
 from coroctl.decision.vms.types import RECOVERY, Position, Seen, Stop, VmStatus, Wanted
 from coroctl.model import VmNotice, VmSummary, Wait
-from coroctl.tui.presenters import band
+from coroctl.tui.presenters import band, vms
 from coroctl.tui.view import View
 from coroctl.typed_json import read
 from tests.alarms.build import NOW, SERVED, WELL
@@ -174,7 +175,7 @@ def row_of(vm, why=RECOVERY):
     [
         (STOPPED._replace(stop=Stop.REQUESTED, seen=Seen.RUNNING), "stopping"),
         (STOPPED, "stopped by request"),
-        (STOPPED._replace(stop=Stop.DONE_WITH_ALL), "stopped by request"),
+        (STOPPED._replace(stop=Stop.DONE_WITH_ALL), "stopped by --all"),
         (STOPPED._replace(stop=Stop.NONE), "off since adoption"),
         (STOPPED._replace(seen=Seen.UNKNOWN), "unknown"),
         (STOPPED._replace(seen=Seen.FAILED, seen_on=THREE), "waiting"),
@@ -191,3 +192,30 @@ def test_only_a_vm_that_has_started_is_recovered():
     for vm in (FAILED._replace(node=TWO), FAILED._replace(node=TWO, seen=Seen.PAUSED), UP._replace(seen_on=THREE)):
         assert row_of(vm).described_move(str) == "to 2: assigned for a start"
     assert row_of(STOPPED, KEPT_OFF).described_move(str) == "to 2: defined there while stopped"
+
+
+def test_vms_that_wait_for_start_all_are_mentioned_without_an_alarm():
+    state = state_with(STOPPED._replace(stop=Stop.DONE_WITH_ALL), STOPPED._replace(name="old"))
+    view = view_of(read(VmSummary, summary_json(state, FACTS)))
+    reminder = "1 of 2 VMs stopped by --all; to start it, run coroctl vm start --all"
+    assert view.alarms == ()
+    assert f"  VMs       {reminder}" in status.lines(view.snapshot)
+    assert [note.text for note in vms.notes(view, None, "")] == [reminder]
+    all_off = view_of(read(VmSummary, summary_json(state_with(STOPPED), FACTS)))
+    assert "  VMs       all VMs are kept off; to start one, run coroctl vm start NAME" in status.lines(all_off.snapshot)
+    assert not any(line.startswith("  VMs") for line in status.lines(view_of(summary(STOPPED)).snapshot))
+
+
+def test_what_a_node_lacks_for_a_vm_does_not_make_the_service_unready():
+    snapshot = view_of(summary()._replace(lacking=(TWO, THREE))).snapshot
+    services = [service_on(snapshot, node) for node in snapshot.nodes if node.nodeid != snapshot.master]
+    assert [(state, obstacle.code) for state, obstacle in services] == [(ServiceState.READY, "lacks-for-vm")] * 2
+
+
+def test_the_vms_of_a_silent_member_are_unknown_without_an_alarm():
+    silent = FACTS._replace(nodes={**FACTS.nodes, TWO: FACTS.nodes[TWO]._replace(heard=False)})
+    cache = {}
+    for facts, state, running in ((FACTS, "running", 1), (silent, "unknown", 0), (FACTS, "running", 1)):
+        (row,) = inventory_json(state_with(UP), facts, cache)["machines"]
+        found = summary(after_s=2 * GRACE_S, facts=facts, cache=cache)
+        assert (read(VmView, row).shown_state, found.running, view_of(found).alarms) == (state, running, ())

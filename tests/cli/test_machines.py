@@ -41,7 +41,7 @@ def daemon_with_vms(monkeypatch: pytest.MonkeyPatch) -> None:
     members = tuple(member._replace(replica=True) for member in SETTINGS.members)
     settings = SETTINGS._replace(members=members)
     lease, _ = boot(Start(ME, 1, settings, 1000, 5, PersistentState(), None))
-    facts = facts_of(lease, 2000)._replace(members=frozenset({ME, TWO}))
+    facts = facts_of(lease, 2000)._replace(members=frozenset({ME, TWO}), nodes={TWO: Holder().facts().nodes[TWO]})
     found = inventory_json(core.boot(core.Start(ME, KNOWN)), facts)
     monkeypatch.setattr("coroctl.sources.corolistener.client.Client.vms", lambda _: found)
     monkeypatch.setattr(Client, "unmanaged_vms", lambda _: {"machines": [], "unknown": [], "omitted": 0})
@@ -63,6 +63,25 @@ def test_why_a_vm_was_not_moved_is_below_the_table(capsys: pytest.CaptureFixture
     assert main(["vms"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert lines[3] == "a was not moved: migrate a: /a.img: No such file or directory"
+
+
+def test_a_vm_says_that_it_waits_for_its_suspended_node(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    facts = Holder().facts()
+    facts = facts._replace(nodes={**facts.nodes, TWO: facts.nodes[TWO]._replace(suspended=True)})
+    state = core.boot(core.Start(ME, KNOWN._replace(vms={"a": A._replace(seen=Seen.OFF)})))
+    monkeypatch.setattr(Client, "vms", lambda _: inventory_json(state, facts))
+    assert main(["vms"]) == 0
+    assert "down, its node is suspended" in capsys.readouterr().out
+
+
+def test_what_start_all_would_start_is_shown(capsys: pytest.CaptureFixture[str]) -> None:
+    Client().vms()["machines"][0] |= {"wanted": "off", "seen": "off", "stopped_with_all": True}
+    assert main(["vms"]) == 0
+    out, err = capsys.readouterr()
+    assert "stopped by --all" in out
+    assert err == "1 of 2 VMs stopped by --all; to start it, run coroctl vm start --all\n"
 
 
 def test_nobody_knows_whether_a_vm_runs_on_a_node_that_is_lost() -> None:

@@ -72,7 +72,7 @@ async def test_vms_are_stopped_started_forgotten_and_adopted(tmp_path, monkeypat
         (("escape",), "1 stopped by request"),
         (("Z",), "To confirm"),
         ((*"all", "enter"), "done    after"),
-        (("escape",), "8 stopped by request"),
+        (("escape",), "stopped by --all"),
         (("B",), "To confirm"),
         ((*"all", "enter"), "done    after"),
         (("escape",), "7 running"),

@@ -9,12 +9,13 @@ from coroctl.analysis.alarms.corolistener import lacks_quorum
 from coroctl.catalogue.alarms import reported_fields, reported_row
 from coroctl.catalogue.alarms.short import HEADLINE_CELLS, SHORT
 from coroctl.catalogue.row import fill
+from coroctl.decision.vms.types import LACKS, NOTICES_MAX, OWNER_LACKS, WHY_MAX
 from coroctl.words import agreeing, and_more, plural
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from coroctl.model import Snapshot, VmSummary
+    from coroctl.model import Snapshot, VmNotice, VmSummary
 
 DOWN: Final = "machines.down"
 NOT_RUNNING: Final = (DOWN, "machines.paused", "machines.unknown")
@@ -39,8 +40,13 @@ def about_vms(snapshot: Snapshot, now: float) -> Iterator[Finding]:
         key = "machines.paused/no-quorum" if no_quorum else "machines.paused"
         yield found(key, nodeid, count=count, vms=_named(names, count))
     for notice in summary.notices:
-        key, about = ("machines.not-placed/retry", None) if notice.unplaced else ("machines.warning", notice.node)
-        yield found(key, about, vm=notice.machine, why=notice.text, attempt=next_attempt(notice.retry_s, now))
+        if notice.unplaced:
+            attempt = next_attempt(notice.retry_s, now)
+            yield found("machines.not-placed/retry", None, vm=notice.machine, why=notice.text, attempt=attempt)
+        else:
+            key = "machines.warning/lacks" if notice.text.startswith((LACKS, OWNER_LACKS)) else "machines.warning"
+            more = notice.node if _may_be_incomplete(notice, summary, snapshot) else None
+            yield found(key, notice.node, vm=notice.machine, why=notice.text, more=more)
     # The waits and the notices say more than these.
     said = {("NOT_PLACED", notice.machine) for notice in summary.notices if notice.unplaced}
     for trouble in summary.troubles:
@@ -48,6 +54,13 @@ def about_vms(snapshot: Snapshot, now: float) -> Iterator[Finding]:
             yield found("machines", trouble.node, detail=trouble.text, which=trouble.code.lower().replace("_", "-"))
         elif trouble.code != "NOT_RECOVERED" and (trouble.code, trouble.about) not in said:
             yield found(row.key, trouble.node, **reported_fields(trouble.about))
+
+
+def _may_be_incomplete(notice: VmNotice, summary: VmSummary, snapshot: Snapshot) -> bool:
+    """Return True if the notice's node may have more notices, or its heartbeat may have cut this one."""
+    # A cut drops the whole of a character that no longer fits, which is up to three bytes.
+    is_cut = notice.node != snapshot.local and len(notice.text.encode("utf-8", "replace")) >= WHY_MAX - 3
+    return is_cut or sum(other.node == notice.node for other in summary.notices) >= NOTICES_MAX
 
 
 def _outages(summary: VmSummary) -> Iterator[Finding]:

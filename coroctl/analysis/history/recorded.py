@@ -76,7 +76,7 @@ def _with_author(event: Clue, recorded: Recorded) -> Clue:
         request
         for request in recorded.of("asked")
         if request.fields.get("verb") == kind.value
-        and request.fields.get("text", "") in ("", event.fields.get("machine"))
+        and request.fields.get("text", _machine(event)) == _machine(event)  # A request for all VMs names none.
         and -SKEW_S <= event.at - request.at < NEAR_S
     ]
     if not requests:

@@ -21,6 +21,7 @@ _FAILURES = "corolistener.promotion corolistener.service failover.has-failed"
 _NOBODY = "[{outage}: ]"
 _UNREACHABLE = "{nodes:nodes} cannot reach {address} on {node:node}: {detail}"
 _NO_VOTE = "{node:node} cannot vote or be master: {reason}"
+_MORE_WARNINGS = "[; coroctl vms on {more:node} lists all its warnings in full]"
 _RECOVERY = "recovery of {node:node} waits for {waits_for}[, {left:seconds} more]"
 _CONFIRM = "make sure that {node:node} is powered off, then coroctl confirm-dead {node:node word}"
 
@@ -203,7 +204,9 @@ VM_ROWS = (
     Row("machines.paused/no-quorum", IMPAIRED, "{count:count VM} paused on {node:node}, which has no quorum[: {vms}]",
         "restore quorum; VMs then resume by themselves, unless an operator has suspended their node"),
     Row("machines.warning", IMPAIRED, "{vm} on {node:node}: {why}",
-        "run coroctl vms on {node:node}, which lists all its warnings in full"),
+        f"remove the cause on {{node:node}}, and the warning ends by itself{_MORE_WARNINGS}"),
+    Row("machines.warning/lacks", IMPAIRED, "{vm} on {node:node}: {why}",
+        f"provide what is missing on {{node:node}}, or keep the VM's files on shared storage{_MORE_WARNINGS}"),
     Row("machines.paused/other", IMPAIRED, "{share} paused: {vms}",
         "coroctl vms shows where; virsh domstate --reason there shows why, and virsh resume ends the pause",
         on=ANY_NODE),

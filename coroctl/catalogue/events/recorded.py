@@ -155,9 +155,7 @@ IN_HISTORY: Final = {
         Row("machine-adopted", INFO, "{machine} on {of:node} is now managed"),
         Row("machine-forgotten", INFO, "{machine} is no longer managed[: {text}]"),
         Row("machine-wanted-off", INFO, "{machine} is to be stopped, and kept off[, as requested by {by}]"),
-        Row(
-            "machine-wanted-running", INFO, "{machine} is kept running from now on[, as requested by {by}][: {text}]"
-        ),
+        Row("machine-wanted-running", INFO, "{machine} is kept running from now on[, as requested by {by}][: {text}]"),
         Row("machine-ended", WARNING, "{machine} stopped on {who}: {text}"),
         Row("machine-stayed", WARNING, "{machine} was not migrated: {text}"),
         Row("machine-command-failed", WARNING, "libvirt on {who} failed for {machine}: {text}"),

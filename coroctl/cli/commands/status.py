@@ -18,6 +18,7 @@ from coroctl.analysis.margin import some_can_fail
 from coroctl.analysis.service_errors import ServiceError, error_of
 from coroctl.analysis.service_state import ServiceState, service_on
 from coroctl.analysis.standing import last_served, release_of, shown_role, shown_state
+from coroctl.analysis.vms import stopped_vms
 from coroctl.analysis.workloads import Workload, last_change, node_facts, state_of, tally, workloads
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
@@ -116,6 +117,7 @@ def lines(snapshot: Snapshot, *, verbose: bool = True, errors: tuple[ServiceErro
     first = [
         ("next", plain(verdict.next.text) if verdict.next and not foremost(found)[1].is_early else ""),
         *_service(snapshot, error),
+        ("VMs", stopped_vms(vms.managed, vms.should_run, vms.stopped_with_all) if (vms := snapshot.vm_summary) else ""),
     ]
     facts = [
         *((alarm.severity.name, plain(f"{alarm.text} [{alarm.code}]")) for alarm in found),

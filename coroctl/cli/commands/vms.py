@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 from coroctl import typed_json
 from coroctl.analysis.alarms.vms import next_attempt
-from coroctl.analysis.vms import DORMANT, VmView
+from coroctl.analysis.vms import DORMANT, VmView, stopped_vms
 from coroctl.cli import target
 from coroctl.cli.text import table
 from coroctl.errors import CoroctlError
@@ -56,7 +56,9 @@ def run(args: argparse.Namespace) -> int:
     lines += table(_HEADER, [_row(one, name) for one in vms], right=(4,)) if vms else ["no VMs are managed"]
     lines += [plain(f"{one.name} was not moved: {one.stayed}") for one in vms if one.stayed]
     print("\n".join([*lines, *(_notice(one, name(one["node"]), now) for one in notices)]), flush=True)
-    for note in _unprotected(vms, _unmanaged(client), name):
+    should_run = sum(vm.wanted == "running" for vm in vms)
+    stopped = stopped_vms(len(vms), should_run, sum(vm.stopped_with_all for vm in vms))
+    for note in filter(None, (stopped, *_unprotected(vms, _unmanaged(client), name))):
         print(plain(note), file=sys.stderr)  # Scripts read the table.
     return 0
 
@@ -99,5 +101,6 @@ def _wait(one: Json, node: str, now: float) -> str:
 def _row(one: VmView, name: Callable[[NodeId], str]) -> tuple[str, ...]:
     node = " > ".join(name(node) for node in (one.node, one.moving_to) if node) or "-"
     failed = f", failed on {' '.join(map(name, sorted(one.failed_on)))}" if one.failed_on else ""
+    suspended = ", its node is suspended" if one.waits_for_resume else ""
     moved = one.described_move(name) or "-"
-    return tuple(map(plain, (one.name, node, one.shown_state + failed, one.wanted, one.memory, moved)))
+    return tuple(map(plain, (one.name, node, one.shown_state + suspended + failed, one.wanted, one.memory, moved)))

@@ -14,7 +14,7 @@ from coroctl.daemon.hypervisor import state_files
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
 from coroctl.daemon.hypervisor.start_watch import StartWatch
 from coroctl.daemon.worker_thread import Tasks, WorkerThread
-from coroctl.decision.vms.types import LACKS, Notice
+from coroctl.decision.vms.types import LACKS, OWNER_LACKS, Notice
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -33,8 +33,6 @@ CONFIGURATION = (
     "/var/lib/libvirt/qemu/snapshot/{}",
     "/var/lib/libvirt/qemu/checkpoint/{}",
 )
-OWNER_LACKS = "it could not be restarted on its own node, because these are missing: "
-"""How the owner's warning begins. Its guest may well be running, with files that are open but deleted."""
 
 
 class VmWatch:

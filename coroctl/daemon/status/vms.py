@@ -53,6 +53,8 @@ def inventory_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) 
     inventory = vm_state.replica.inventory
     lacking = lacking_nodes(vm_state, facts, cache)
     renamed = renaming_nodes(vm_state, facts)
+    silent = _silent(vm_state, facts)
+    out_of_service = _out_of_service(vm_state, facts)
 
     def machines() -> list[dict[str, Any]]:
         last = {move.name: move for move in inventory.moves}
@@ -60,10 +62,11 @@ def inventory_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) 
         return [
             row(vm, last.get(name), vm_state, facts)
             | {"returns_to": returning.get(name), "lacking": lacking.get(name, []), "renamed_on": renamed.get(name, [])}
+            | {"node_silent": vm.node in silent, "node_suspended": vm.node in out_of_service}
             for name, vm in sorted(inventory.vms.items())
         ]
 
-    basis = (*_seen_basis(vm_state, facts), facts.members_in_file, lacking, renamed)
+    basis = (*_seen_basis(vm_state, facts), facts.members_in_file, lacking, renamed, out_of_service)
     return {
         "inventory": {
             "position": str(inventory.position) if inventory.position != NOTHING else None,
@@ -91,6 +94,11 @@ def summary_json(vm_state: VmState, facts: Facts, cache: Cache | None = None, no
         for name, absence in absent.items()
         if absence.state != "paused" or vms[name].node not in suspended
     }
+    silent = _silent(vm_state, facts)
+    # These are no outage: their node's daemon may only be restarting, and corosync soon removes a node that is down.
+    on_silent = (vm for node in silent for vm in vm_state.replica.inventory.owned(node))
+    unconfirmed = sum(vm.wanted is Wanted.RUNNING and vm.name not in absent for vm in on_silent)
+    with_all = _kept(cache, "with all", (vms,), lambda: sum(vm.is_stopped_with_all for vm in vms.values()))
     return {
         "managed": len(vm_state.replica.inventory.vms),
         "position": str(vm_state.replica.inventory.position),
@@ -100,8 +108,9 @@ def summary_json(vm_state: VmState, facts: Facts, cache: Cache | None = None, no
         "notices": notices(vm_state, facts, cache, NOTICES_MAX),
         "alarms": alarms(vm_state),
         "should_run": should_run,
-        "running": should_run - len(absent),
+        "running": should_run - len(absent) - unconfirmed,
         "outages": plain(vm_outages.outages(unexplained, now_s)),
+        "stopped_with_all": with_all,
         **room(vm_state, facts, cache),
     }
 
@@ -124,8 +133,19 @@ def absences(
 
 
 def _suspended(vm_state: VmState, facts: Facts) -> set[NodeId]:
+    """Return the nodes that are out of service, and this node also if it has no quorum."""
+    nodes = _out_of_service(vm_state, facts)
+    return nodes | {vm_state.instance.node} if facts.suspended else nodes
+
+
+def _out_of_service(vm_state: VmState, facts: Facts) -> set[NodeId]:
     others = {node for node, fact in facts.nodes.items() if fact.suspended}
-    return others | {vm_state.instance.node} if facts.suspended else others
+    return others | {vm_state.instance.node} if facts.out_of_service else others
+
+
+def _silent(vm_state: VmState, facts: Facts) -> set[NodeId]:
+    """Return the nodes that corosync still lists, but whose daemon is not heard."""
+    return {node for node in facts.members if _status(vm_state, facts, node) is None}
 
 
 def room(vm_state: VmState, facts: Facts, cache: Cache | None) -> dict[str, Any]:

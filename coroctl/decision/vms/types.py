@@ -309,6 +309,8 @@ NOTICES_MAX = 3
 """Maximum number of notices in one heartbeat. They may stand for months, and a heartbeat should fit in one packet."""
 LACKS = "it would not start there, because these are missing: "
 """How a notice begins if its node could not start the VM. Before protocol 7, nothing else says so."""
+OWNER_LACKS = "it could not be restarted on its own node, because these are missing: "
+"""How the owner's warning begins. Its guest may well be running, with files that are open but deleted."""
 
 
 def shortened(why: str) -> str:

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 MOST_VMS: Final = 200
 """The list of more VMs is read only while their panel is selected: that of thousands takes a few megabytes."""
+TITLE_CELLS: Final = 9
+"""What the title needs beside its end: its name, a piece of the line, and the margins."""
 
 
 class VmPanel(Panel):
@@ -40,7 +42,12 @@ class VmPanel(Panel):
         self._shown: object = None
         self._rows: list[Row] = []
         self._columns = vms.columns(())
-        self._count: tuple[Note, ...] = ()
+        self._counts: list[tuple[Note, ...]] = [()]
+        """The versions of the title's end, the longest first."""
+        self._places: dict[str, tuple[str, NodeId | None]] = {}
+        """The UUID and the node of each row's VM, by key."""
+        self._cursor: tuple[str | None, tuple[str, NodeId | None] | None] = (None, None)
+        """The key on which `_follow` left the cursor, and the VM that the user had selected."""
 
     def wants_list(self) -> bool:
         return self._managed > 0 and (self._managed <= MOST_VMS or self.is_selected)
@@ -72,13 +79,36 @@ class VmPanel(Panel):
         shown = (self.vm_list, self.unmanaged, self.trouble, self._managed, [node.name for node in snapshot.nodes])
         if self._shown != shown:
             self._shown = shown
+            self._note_selection()
+            self._places = {vm.name: (vm.uuid, vm.node) for vm in (self.vm_list.vms if self.vm_list else ())}
+            self._places |= {vms.key_of(vm): (vm.uuid, vm.node) for vm in self._others}
             self._rows = vms.rows(self.vm_list, snapshot) if self.vm_list else []
             self._rows += vms.unmanaged_rows(self._others, snapshot)
             self._columns = vms.columns(self._rows)
-            self._count = vms.count(self.vm_list, 3) if self.vm_list else (Note(f"{self._managed} managed", Tone.DIM),)
-            if self._others and self.unmanaged is not None:
-                self._count += (Note(f", {len(self._others) + self.unmanaged.omitted} unmanaged", Tone.DIM),)
+            self._counts = [self._count(most) for most in (3, 2, 1)]
             self.table.set_empty(vms.nothing(self.vm_list, self.trouble))
+
+    def _count(self, most: int) -> tuple[Note, ...]:
+        count = vms.count(self.vm_list, most) if self.vm_list else (Note(f"{self._managed} managed", Tone.DIM),)
+        if self._others and self.unmanaged is not None:
+            count += (Note(f", {len(self._others) + self.unmanaged.omitted} unmanaged", Tone.DIM),)
+        return count
+
+    def _note_selection(self) -> None:
+        """Remember the VM under the cursor, if the user has moved it."""
+        key = self.table.cursor_key
+        if key != self._cursor[0] or not self.is_selected:
+            self._cursor = key, self._places.get(key or "")
+
+    def _follow(self) -> None:
+        """Keep the cursor on a VM that is adopted or forgotten. Its key changes, and it may be unlisted for a while."""
+        selected = self._cursor[1]
+        if self.is_selected and selected is not None and selected[0]:
+            same = [key for key, (uuid, _) in self._places.items() if uuid == selected[0]]
+            if same and self.table.cursor_key not in same:
+                self.table.move_to(next((key for key in same if self._places[key] == selected), same[0]))
+        key = self.table.cursor_key
+        self._cursor = key, selected if self.is_selected and selected else self._places.get(key or "")
 
     @property
     def _others(self) -> tuple[UnmanagedVm, ...]:
@@ -88,7 +118,7 @@ class VmPanel(Panel):
 
     @property
     def is_urgent(self) -> bool:
-        return any(note.tone in (Tone.WARN, Tone.BAD) for note in self._count)
+        return any(note.tone in (Tone.WARN, Tone.BAD) for note in self._counts[0])
 
     @property
     def needed(self) -> int:
@@ -100,14 +130,18 @@ class VmPanel(Panel):
 
     def fit(self, size: Size) -> None:
         super().fit(size)
+        self._note_selection()
         self.fill(self._columns, self._rows, size.height - 1)
+        self._follow()
         is_doubtful = self.trouble or (self.vm_list is not None and not self.vm_list.known)
         doubt = (Note("may be out of date   ", Tone.WARN),) if is_doubtful else ()
         is_folded = size.height == 1 and self.is_running
         if is_folded and not self._hint:
             self._hint = hints(self.screen, {"machines": "List"}, size.width)
         hint = (Note("   "), *self._hint) if is_folded else ()
-        self.heading.value = (*doubt, *self.out_of_sight(size.height - 1), *self._count, *hint)
+        ends = [(*doubt, *self.out_of_sight(size.height - 1), *count, *hint) for count in self._counts]
+        fitting = (end for end in ends if sum(len(note.text) for note in end) <= size.width - TITLE_CELLS)
+        self.heading.value = next(fitting, ends[-1])
 
     def subject(self) -> VmView | UnmanagedVm | None:
         key = self.table.cursor_key

@@ -189,7 +189,7 @@ def _of_vm(view: View, name: str, known: Known) -> Explanation:
         return _gone(name, vms.nothing(None, known.vm_trouble))
     if (vm := next((vm for vm in known.vm_list.vms if vm.name == name), None)) is None:
         return _gone(name, f"{name} is no longer managed")
-    notes = vms.details(vm, view.snapshot)
+    notes = vms.details(vm, view.snapshot, known.vm_list.notices)
     return Explanation(name, notes, [Section(answers=notes), about_all, events(*vms.events(view.history, name), view)])
 
 

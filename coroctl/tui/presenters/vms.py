@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms import Kind, under_way
-from coroctl.analysis.vms import DORMANT, STOPPED, memory_text
+from coroctl.analysis.vms import DORMANT, STOPPED, STOPPED_WITH_ALL, memory_text, stopped_vms
 from coroctl.model import named
 from coroctl.tui.presenters import alarms
 from coroctl.words import day_and_time, listed, moment, plural
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.history.values import Happening, History
     from coroctl.analysis.vms import VmList, VmView
-    from coroctl.model import NodeId, Snapshot
+    from coroctl.model import NodeId, Snapshot, VmNotice
     from coroctl.model.vms import Unmanaged, UnmanagedVm
     from coroctl.tui.view import View
 
@@ -36,6 +36,7 @@ _COLUMNS = (
 _SIGNS = {
     "running": ("●", Tone.NORMAL),
     STOPPED: ("-", Tone.DIM),
+    STOPPED_WITH_ALL: ("-", Tone.DIM),
     DORMANT: ("-", Tone.DIM),
     "stopping": ("▸", Tone.NORMAL),
     "paused": ("‖", Tone.WARN),
@@ -109,19 +110,31 @@ def _cells(one: VmView, snapshot: Snapshot) -> tuple[Cell, ...]:
     )
 
 
-def details(one: VmView, snapshot: Snapshot) -> tuple[Note, ...]:
+def details(one: VmView, snapshot: Snapshot, notices: Sequence[VmNotice] = ()) -> tuple[Note, ...]:
     """Return a VM's answers, which have room for what its cells cut off."""
     _, where, state, _, _, move = _cells(one, snapshot)
     said = f"{one.shown_state} on {where.text}, {one.memory}" if one.node else f"{one.shown_state}, {one.memory}"
     if one.shown_state == DORMANT:
         said += "; it is not protected until it is started"
     elif one.stopped_with_all:
-        said += "; it starts again with all VMs"
+        said += "; coroctl vm start --all starts it"
+    elif one.waits_for_resume:
+        said += "; it waits for its node, which is suspended"
     elif one.shown_state not in (one.wanted, STOPPED, "stopping"):
         said += f"; it should be {one.wanted}"
     if one.returns_to is not None:
         said += f"; it returns to {named(snapshot, one.returns_to)} after the maintenance"
-    return Note(said, state.tone, "State"), Note("none" if move.is_unknown else move.text, move.tone, "Last move")
+    return (
+        Note(said, state.tone, "State"),
+        *(_notice(notice, snapshot) for notice in notices if notice.machine == one.name),
+        Note("none" if move.is_unknown else move.text, move.tone, "Last move"),
+    )
+
+
+def _notice(notice: VmNotice, snapshot: Snapshot) -> Note:
+    if notice.unplaced:
+        return Note(notice.text, Tone.BAD, "Waiting")
+    return Note(f"on {named(snapshot, notice.node)}: {notice.text}", Tone.WARN, "Warning")
 
 
 def events(past: History, name: str) -> tuple[str, list[Happening]]:
@@ -168,6 +181,9 @@ def notes(view: View, vm_list: VmList | None, trouble: str) -> tuple[Note, ...]:
     wrong = (one for one in view.alarms if one.kind in (Kind.RECOVERY, Kind.VMS))
     waits = (Note(one.text, Tone.WARN) for one in under_way(view.snapshot, view.now) if one.kind is Kind.RECOVERY)
     found = [*alarms.whole(wrong), *waits, *_failures(view.snapshot)]
+    summary = view.snapshot.vm_summary
+    if summary and (stopped := stopped_vms(summary.managed, summary.should_run, summary.stopped_with_all)):
+        found.append(Note(stopped))
     if trouble:
         found.append(Note(f"no data: {trouble}", Tone.WARN))
     elif vm_list is not None and not vm_list.known and vm_list.vms:

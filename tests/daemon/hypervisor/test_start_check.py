@@ -34,10 +34,10 @@ from coroctl.daemon.hypervisor.definition_store import DefinitionStore
 from coroctl.daemon.hypervisor.disks import File, Remote, named_in_header
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
 from coroctl.daemon.hypervisor.probes import QemuUser
-from coroctl.daemon.hypervisor.vm_watch import OWNER_LACKS, VmWatch
+from coroctl.daemon.hypervisor.vm_watch import VmWatch
 from coroctl.daemon.programs import outside_program
 from coroctl.daemon.service import mounts
-from coroctl.decision.vms.types import LACKS, ManagedVm
+from coroctl.decision.vms.types import LACKS, OWNER_LACKS, ManagedVm
 from coroctl.model import NodeId
 from tests.daemon.hypervisor.optional_libvirt import libvirt, needs_libvirt
 

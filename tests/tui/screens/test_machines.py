@@ -12,7 +12,7 @@ from coroctl.analysis.history.incidents.values import Clue
 from coroctl.analysis.history.values import Happening, History
 from coroctl.changes import ChangeKind
 from coroctl.control.operations import OperationRequest, power_request
-from coroctl.model import NodeId, VmSummary, Wait
+from coroctl.model import NodeId, VmNotice, VmSummary, Wait
 from coroctl.model.vms import Unmanaged
 from coroctl.sources.corolistener.client import NoDaemon
 from coroctl.tui.offers import all_vm_offers, vm_offers
@@ -270,3 +270,39 @@ async def test_no_key_on_an_unmanaged_vm_reaches_its_managed_namesake() -> None:
         await shows(pilot, "i Adopt")
         assert isinstance(pilot.app.screen, Overview)
     assert stand.operator.looked == []
+
+
+async def test_the_selection_follows_a_vm_that_is_forgotten_and_adopted(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coroctl.tui.screens.overview.VMS_S", 0.2)
+    monkeypatch.setattr("coroctl.tui.screens.overview.UNMANAGED_S", 0.2)
+    stand = Stand()
+    adopted = VM_LIST._replace(vms=(VM_LIST.vms[0]._replace(name="sandbox", uuid=SANDBOX.uuid), *VM_LIST.vms))
+    stand.fleet = adopted
+    async with stand.console.run_test(size=(80, 24)) as pilot:
+        await stand.select(pilot, "sandbox")
+        table = pilot.app.screen.query_one("#machines", LiveTable)
+        stand.fleet = VM_LIST
+        await until(pilot, lambda: table.cursor_key != "sandbox")
+        stand.unmanaged = UNMANAGED
+        await until(pilot, lambda: table.cursor_key == "sandbox/2")
+        stand.fleet = adopted
+        await until(pilot, lambda: table.cursor_key == "sandbox")
+        await pilot.press("j")
+        stand.fleet = VM_LIST
+        await until(pilot, lambda: "sandbox/2" in [row.key for row in table.rows])
+        assert table.cursor_key == "db"
+
+
+async def test_the_title_stays_beside_many_states_and_the_details_have_the_warnings() -> None:
+    off = VM_LIST.vms[2]
+    stopped = off._replace(name="a", stopped_by_request=True)
+    many = (VM_LIST.vms[0], off, stopped, stopped._replace(name="b", stopped_with_all=True))
+    notices = (VmNotice("db", TWO, "its disk is full"), VmNotice("old", TWO, "of another VM"))
+    stand = Stand(VM_LIST._replace(vms=many[::-1], notices=notices))
+    stand.unmanaged = UNMANAGED
+    async with stand.console.run_test(size=(80, 24)) as pilot:
+        await stand.select(pilot, "db")
+        await shows(pilot, "1 unmanaged")
+        await shows(pilot, "VMs ━")
+        await shows(pilot, "on n2: its disk is full")
+    assert [note.label for note in vms.details(many[0], WELL, notices)] == ["State", "Warning", "Last move"]
