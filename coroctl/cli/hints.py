@@ -24,6 +24,8 @@ _WORDS = sorted({word for task in _TASKS for word in _words_of(task)})
 def hint(word: str, choices: Iterable[str], within: str = "") -> str:
     """Return `` (did you mean ...?)``, or nothing. `within`: the command after which the word was typed."""
     word = word.lower()
+    if within == "vm" and word in ("restart", "reboot"):
+        return " (did you mean 'coroctl vm stop NAME' and then 'coroctl vm start NAME'?)"
     near = get_close_matches(word, list(choices), 1, 0.9 if word in _WORDS else 0.75)
     near = near or commands_for(word, within)
     return f" (did you mean {' or '.join(near)}?)" if near else ""

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from coroctl.changes import ABOUT_VMS, ChangeKind, Verdict
 from coroctl.conf.settable import ADDRESS_KEYS
+from coroctl.control import vm_answers
 from coroctl.control.config_progress import ConfigProgress, NodeReport
 from coroctl.control.drill.values import Aspect, Trial  # noqa: TC001 - typed_json reads the annotations of `Report`
 from coroctl.control.handover import NOBODY_SERVES
@@ -212,6 +213,8 @@ def follow(
     took_s, moves = daemon.now() - begin, isinstance(progress, ConfigProgress) and progress.about_master()
     moves = moves and not (made and preflight.removes_this_node)  # this node cannot see who serves then
     report = Report(outcome.verdict, in_plain_words(outcome.why), missing, progress.nodes(made=made), took_s, moves)
+    if made and operation.action is ChangeKind.VM_FORGET:
+        report = report._replace(why=vm_answers.of_forget(report.why, daemon.names()))
     if missing and (why := progress.failure()):
         report = report._replace(verdict=progress.failed, why=why, missing="")
     return with_way_back(report, operation, preflight)
@@ -222,8 +225,9 @@ def _progress_of(
 ) -> ConfigProgress | VmProgress:
     if operation.action not in ABOUT_VMS:
         return ConfigProgress(operation, preflight)
-    kind = VmPowerProgress if operation.action in (ChangeKind.VM_STOP, ChangeKind.VM_START) else VmProgress
-    return kind(operation, daemon.names(), daemon.vms(), preflight.vm_stop_s)
+    if operation.action in (ChangeKind.VM_STOP, ChangeKind.VM_START):
+        return VmPowerProgress(operation, daemon.names(), daemon.vms(), preflight)
+    return VmProgress(operation, daemon.names(), daemon.vms(), preflight.vm_stop_s)
 
 
 def with_way_back(report: Report, operation: OperationRequest, preflight: PreflightResult) -> Report:
@@ -314,7 +318,7 @@ def _settle(progress: ConfigProgress | VmProgress, look: Callable[[float], objec
     while True:
         missing = progress.missing()
         if isinstance(progress, VmProgress):
-            if not missing or progress.start_failed():
+            if not missing or progress.is_in_vain():
                 return missing
             if progress.under_way():
                 end = max(end, min(now() + progress.settle_s, begun + COPIED_S + progress.settle_s))

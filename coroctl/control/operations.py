@@ -9,6 +9,7 @@ import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.changes import ChangeKind
+from coroctl.control.preflight import FOUND
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, unnamed
 
@@ -104,7 +105,8 @@ def check_force(preflight: PreflightResult, force: frozenset[str]) -> None:
     """Raise ActionError if `force` names an unknown check, or a safety check."""
     known = {check.name: check for check in preflight.checks}
     for name in sorted(force):
-        if name in known and known[name].safety:
+        # Scripts may always force `found`. If the VM is absent, they get a refusal, and not a usage error.
+        if name in known and known[name].safety and name != FOUND:
             raise ActionError(f"--force {name}: a safety check cannot be forced")
         if name not in known:
             forceable = ", ".join(one.name for one in preflight.checks if not one.safety)

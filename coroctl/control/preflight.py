@@ -21,12 +21,22 @@ REASON = "reason"
 """A daemon lists this check if it records the reason of a suspension."""
 PAUSED = "pause"
 """This check fails if a change would take the role from a paused master."""
+FOUND = "found"
+"""The check that a node has the VM to adopt. It is a safety check only if the node is known not to have it."""
 NO_VMS = "no VMs are managed"
 """The effect on the VMs in a cluster that has none."""
 ALL_MANAGED_VMS = "all VMs"
 """The name in the preflight of ``vm stop --all`` and ``vm start --all``."""
 FORECAST_S = 3.5
 """How long the daemon lets a preflight wait for its forecast. Clients of all releases give up after 5 s."""
+
+
+class Holdup(NamedTuple):
+    """A node that cannot stop or start its VMs at present."""
+
+    node: NodeId
+    why: str
+    """A sentence that names the node, and what lets it go on."""
 
 
 class PreflightResult(NamedTuple):
@@ -55,6 +65,8 @@ class PreflightResult(NamedTuple):
     """How long clients are expected to wait in the switchover; None if there is none, or no forecast."""
     vm_stop_s: int = 60
     """How long a guest may take to shut down. Earlier releases do not send this, and always allow the default."""
+    holdups: tuple[Holdup, ...] = ()
+    """The nodes for which a stop or a start of VMs would have to wait."""
 
     @property
     def lacks_forecast(self) -> bool:

@@ -61,10 +61,10 @@ class VmProgress:
         if self._operation.action is not ChangeKind.VM_MOVE or known is None or self._where() == self._position:
             return ""
         stays = known.stayed and not known.moving_to
-        return f"{known.name} was not moved, and is {self._state(known)}" if stays else ""
+        return f"{known.name} was not moved from {self._node(known.node)}: {known.stayed}" if stays else ""
 
-    def start_failed(self) -> bool:
-        """Return True if the target of a move has failed to start the VM, so that waiting is in vain."""
+    def is_in_vain(self) -> bool:
+        """Return True if waiting cannot show more, because the target of a move has failed to start the VM."""
         known, target = self._vms().get(self._operation.vm), self._operation.node
         if self._operation.action is not ChangeKind.VM_MOVE or known is None or self._where() == self._position:
             return False
@@ -116,7 +116,8 @@ class VmProgress:
             return "no node has it"
         if one.seen_on != one.node:
             return f"given to {self._node(one.node)}"
-        stays = f", and stays there: {one.stayed}" if one.stayed else ""
+        is_unmoved = one.stayed and self._operation.action is ChangeKind.VM_MOVE
+        stays = f", and stays there: {one.stayed}" if is_unmoved else ""
         return f"{one.seen} on {self._node(one.node)}{stays}"
 
     def _on_its_way(self, one: VmView) -> str:
@@ -128,7 +129,7 @@ class VmProgress:
     def _not_moved(self, one: VmView) -> str:
         if one.node == self._operation.node and (one.wanted == "off" or is_up(one)):
             return ""
-        if self.start_failed():
+        if self.is_in_vain():
             target = self._node(self._operation.node)
             return f"the start of {one.name} has failed on {target}: see coroctl events and coroctl vms"
         return f"{one.name} does not run on {self._node(self._operation.node)} yet: {self._state(one)}"

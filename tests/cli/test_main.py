@@ -52,6 +52,7 @@ def test_a_wrong_check_is_unknown_to_a_monitoring_system(words: list[str], capsy
         ("reboot", "'coroctl ok-to-stop NODE'"),
         ("STATUS", "status?"),
         ("vm migrate", "'coroctl vm move NAME NODE'"),
+        ("vm restart web", "'coroctl vm stop NAME' and then 'coroctl vm start NAME'"),
         ("conf edit", "'coroctl conf set KEY VALUE'"),
         ("node standby", "'coroctl maintenance NODE'"),
         ("node remvoe", "remove?); choose from add, remove, drilled"),

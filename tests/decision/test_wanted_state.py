@@ -9,7 +9,7 @@ import pytest
 from coroctl.daemon.inventory import json_rows
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import ChangeKind, Verdict
-from coroctl.decision.vms.actions import Alarm, Answer, Command, RaiseAlarm, VmCommand
+from coroctl.decision.vms.actions import Alarm, Answer, Command, Log, LogEvent, RaiseAlarm, VmCommand
 from coroctl.decision.vms.core import Start, boot
 from coroctl.decision.vms.events import Done, Failed, Hypervisor, Leaving, Tick, VmRequest
 from coroctl.decision.vms.node.dormant import is_dormant
@@ -190,3 +190,18 @@ def test_an_inventory_that_was_set_aside_is_an_alarm_until_there_is_another():
     holder.vm_state = holder.vm_state._replace(replica=with_inventory)
     holder.feed(Tick())
     assert not holder.vm_state.alarms
+
+
+@pytest.mark.parametrize("kind", [ChangeKind.VM_STOP, ChangeKind.VM_START])
+def test_a_stop_or_a_start_clears_a_failed_migration(kind):
+    holder = Holder(managed_vm("a", TWO, stayed="no route"))
+    assert vm(holder).stayed
+    ask(holder, kind)
+    assert vm(holder).stayed == ""
+
+
+def test_the_log_names_a_failed_command_once():
+    holder = Holder(managed_vm("a", ME), nodes=())
+    show(holder, Domain("a", UUID, Seen.OFF))
+    holder.feed(Failed(holder.of(Command)[-1].number, "start a: no disk"))
+    assert [line.detail for line in holder.of(Log) if line.event is LogEvent.COMMAND_FAILED] == ["start: no disk"]

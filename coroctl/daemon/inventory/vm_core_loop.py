@@ -169,13 +169,17 @@ class VmCoreLoop:
         known = self.known()
         if known is None:
             raise CoroctlError("corolistener is starting")
+        answers = await self._unmanaged_by_host(known)
+        inventory = (self.state or known.vm_state).replica.inventory
+        return unmanaged_vms.as_json(unmanaged_vms.of_cluster(answers, inventory))
+
+    async def _unmanaged_by_host(self, known: Known) -> dict[NodeId, Unmanaged | None]:
         hosts = [member.node for member in known.facts.members_in_file if not member.witness]
         heard = [node for node in hosts if node in known.facts.nodes and known.facts.nodes[node].heard]
         answers = dict.fromkeys(hosts) | await self._unmanaged.ask(heard)
         if self._node in hosts:
             answers[self._node] = self._unmanaged_here()
-        inventory = (self.state or known.vm_state).replica.inventory
-        return unmanaged_vms.as_json(unmanaged_vms.of_cluster(answers, inventory))
+        return answers
 
     def _unmanaged_here(self) -> Unmanaged | None:
         """Return None if libvirt may have VMs, and cannot be asked."""
@@ -194,8 +198,10 @@ class VmCoreLoop:
         try:
             async with asyncio.timeout(LOOK_S):
                 found = await self._definition(node, name)
-        except (CoroctlError, OSError, TimeoutError) as error:
-            return Lookup(None, str(error) or "it did not answer in time")
+        except TimeoutError:
+            return Lookup(None, "it did not answer in time")
+        except (CoroctlError, OSError) as error:
+            return await self._not_found(node, name, str(error))
         known = self.known()
         others = {other: fact.vm_status for other, fact in known.facts.nodes.items() if fact.heard} if known else {}
         asked = sorted({self._node, *(other for other, status in others.items() if status.free_mib >= 0)})
@@ -206,6 +212,19 @@ class VmCoreLoop:
         )
         warnings = tuple((other, text) for other, texts in zip(asked, answers, strict=True) for text in texts)
         return Lookup(found._replace(warnings=warnings, elsewhere=elsewhere))
+
+    async def _not_found(self, node: NodeId, name: str, why: str) -> Lookup:
+        """Ask the hosts what they have: a daemon hangs up on the question for a VM, whatever keeps it from reading."""
+        known = self.known()
+        if known is None:
+            return Lookup(None, why)
+        answers = await self._unmanaged_by_host(known)
+        having = [host for host, answer in answers.items() if answer and any(vm.name == name for vm in answer.vms)]
+        answer = answers.get(node)
+        managed = known.vm_state.replica.inventory.vms.get(name)
+        is_listed = answer is not None and not answer.omitted and (managed is None or managed.node != node)
+        namesakes = tuple(sorted(host for host in having if host != node))
+        return Lookup(None, why, is_absent=is_listed and node not in having, namesakes=namesakes)
 
     async def find_copies(self, name: str) -> Lookup:
         """Ask the other nodes for a process of a managed VM, if it is dormant (M10 c). Never raises."""

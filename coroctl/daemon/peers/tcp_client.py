@@ -24,6 +24,7 @@ from coroctl.daemon.peers.tcp_protocol import (
     SILENCE_S,
     About,
     Closed,
+    HungUp,
     LoadedFile,
     NewKeys,
     NobodyThere,
@@ -200,7 +201,10 @@ class PullClient:
 
     async def vm_definition(self, source: NodeId, name: str) -> bytes:
         """Return the VM `name` as the hypervisor of `source` has it. Raises PullError within INVENTORY_S."""
-        return await self._whole(source, Question(None, self.own, "", About.VM, vm=name))
+        try:
+            return await self._whole(source, Question(None, self.own, "", About.VM, vm=name))
+        except HungUp:
+            raise PullError("its corolistener sent no definition: it may have no such VM, or no libvirt") from None
 
     async def _whole(self, source: NodeId, question: Question) -> bytes:
         """Return all pieces, joined. The caller must recognize an answer that was cut off by its content."""
@@ -330,7 +334,8 @@ class PullClient:
 def _summed_up(failures: Sequence[Failure]) -> PullError:
     why = "; ".join(str(failure) for failure in failures)
     if all(one.refused for one in failures):
-        return NobodyThere(f"its corolistener is unreachable ({why})")
+        kind = HungUp if any(isinstance(failure.__cause__, Closed) for failure in failures) else NobodyThere
+        return kind(f"its corolistener is unreachable ({why})")
     return PullError(f"it does not answer ({why})" if all(one.silent for one in failures) else why)
 
 

@@ -55,6 +55,10 @@ class NobodyThere(PullError):
     """The node is on, but no daemon answers this node: none runs, or it does not list this node in its cluster."""
 
 
+class HungUp(NobodyThere):
+    """A daemon took the connection, and closed it. It also does so if it has no answer to the question."""
+
+
 class Pulled(NamedTuple):
     data: bytes
     known: bool

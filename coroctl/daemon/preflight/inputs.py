@@ -40,6 +40,10 @@ class Lookup(NamedTuple):
     why: str = ""
     elsewhere: States | None = None
     """What the other nodes have of a dormant VM that is to be started; None if they were not asked."""
+    is_absent: bool = False
+    """The node has listed its VMs, and the one that was not found is not among them."""
+    namesakes: tuple[NodeId, ...] = ()
+    """The other nodes that have an unmanaged VM of the name that was not found."""
 
 
 class Prediction(NamedTuple):

@@ -90,6 +90,7 @@ def run_checks(
         removes_this_node=plan.after.member(ctx.instance.node) is None,
         downtime_s=_downtime_s(subject),
         vm_stop_s=subject.facts.vm_stop_s,
+        holdups=vm_power_checks.holdups(subject),
     )
 
 

@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
-from coroctl.control.preflight import NO_VMS
+from coroctl.control.preflight import FOUND, NO_VMS
 from coroctl.daemon.preflight.checks import NO_MASTER, Finder, quorate_here, safe, view, way_to_empty
 from coroctl.daemon.preflight.observed import master_of, surveyed_holder
 from coroctl.daemon.preflight.vm_knowledge import (
+    is_in_maintenance,
     is_sure,
     is_suspended,
     lacks_something,
@@ -25,6 +26,7 @@ from coroctl.daemon.preflight.vm_knowledge import (
     status_of,
     warnings_about,
     was_migrated_away,
+    was_undefined,
 )
 from coroctl.daemon.status.vms import waits
 from coroctl.decision.lease.former_holders import waited_for
@@ -128,7 +130,25 @@ def _holder(subject: Subject) -> Iterator[Check]:
     else:
         name = subject.label(holder.node)
         well = f"{name} is master and will make the change" if master_of(subject.ctx) == holder.node else ""
-        yield safe("holder", well, f"{name} holds the lease but is not master; this change needs a master")
+        wrong = f"{name} holds the lease but is not master; this change needs a master{_way_to_master(subject)}"
+        yield safe("holder", well, wrong)
+
+
+def _way_to_master(subject: Subject) -> str:
+    hosts = [member for member in subject.ctx.files.settings.members if not member.witness]
+    suspended = [member.node for member in hosts if member.suspended]
+    if not suspended:
+        return ""
+    if len(suspended) == 1:
+        return f", and {subject.label(suspended[0])} is suspended: first run {way_back(subject, suspended[0])}"
+    which = "all hosts" if len(suspended) == len(hosts) else listed(map(subject.label, suspended))
+    return f", and {which} are suspended: first run coroctl resume NODE"
+
+
+def way_back(subject: Subject, node: NodeId) -> str:
+    """Return the command that puts a suspended node back into service."""
+    name = as_argument(subject, node)
+    return f"coroctl maintenance {name} --end" if is_in_maintenance(subject, node) else f"coroctl resume {name}"
 
 
 def _inventory(subject: Subject) -> Iterator[Check]:
@@ -149,12 +169,14 @@ def _inventory(subject: Subject) -> Iterator[Check]:
 
 def managed(subject: Subject) -> Iterator[Check]:
     vm = subject.vm
+    adopt = f"; to manage it, run coroctl vm adopt {shlex.quote(subject.name)} NODE"
+    hint = "" if subject.plan.verb is ChangeKind.VM_FORGET else adopt
     if vm is not None:
         yield safe("managed", f"{subject.name} is managed, {_where(subject, vm)}", "")
     elif is_sure(subject):
-        yield safe("managed", "", f"no VM named {subject.name} is managed")
+        yield safe("managed", "", f"no VM named {subject.name} is managed{hint}")
     else:
-        yield Check("managed", Verdict.WARN, f"{subject.name} is not known here", safety=True)
+        yield Check("managed", Verdict.WARN, f"{subject.name} is not known here{hint}", safety=True)
 
 
 def _adoptable(subject: Subject) -> Iterator[Check]:
@@ -162,11 +184,11 @@ def _adoptable(subject: Subject) -> Iterator[Check]:
     where = subject.label(subject.node)
     if found is not None:
         text = f"{subject.name} is on {where}: {found.domain.seen.value}, {found.memory_mib} MiB"
-        yield Check("found", Verdict.PASS, text)
+        yield Check(FOUND, Verdict.PASS, text)
         for node, warning in found.warnings:
             yield Check("portable", Verdict.WARN, f"{subject.name} on {subject.label(node)}: {warning}")
     else:
-        yield Check("found", Verdict.FAIL, f"{subject.name} on {where}: {subject.looked_up.vm.why}")
+        yield _not_found(subject)
     if found is not None and (former := other_copies.other_name(subject.inventory, found.domain)):
         forget = f"coroctl vm forget {shlex.quote(former)}"
         yield safe("managed", "", f"its UUID is already managed as {former}; to keep the new name, first run {forget}")
@@ -177,6 +199,18 @@ def _adoptable(subject: Subject) -> Iterator[Check]:
         yield safe("managed", "", text)
     else:
         yield safe("managed", f"it is managed, {_where(subject, vm)}: its definition is read again", "")
+
+
+def _not_found(subject: Subject) -> Check:
+    lookup = subject.looked_up.vm
+    where = subject.label(subject.node)
+    text = f"{where} has no VM named {subject.name}" if lookup.is_absent else f"{subject.name} on {where}: {lookup.why}"
+    if hosts := [subject.label(node) for node in lookup.namesakes]:
+        host = as_argument(subject, lookup.namesakes[0]) if len(hosts) == 1 else "NODE"
+        text += f"; it is on {listed(hosts)}: run coroctl vm adopt {shlex.quote(subject.name)} {host}"
+    elif lookup.is_absent and subject.vm is None:
+        text += "; coroctl vms lists the VMs that can be adopted"
+    return Check(FOUND, Verdict.FAIL, text, safety=lookup.is_absent)
 
 
 def _copies(subject: Subject) -> Iterator[Check]:
@@ -282,7 +316,8 @@ def _forgettable(subject: Subject) -> Iterator[Check]:
     if not _has_earlier_master(subject):
         return
     text = "the master runs an earlier release, which does not save the definition"
-    if vm is not None and is_defined_on_owner(vm) and status_of(subject, vm.node) is not None:
+    is_defined = vm is not None and is_defined_on_owner(vm) and not was_undefined(subject, vm)
+    if vm is not None and is_defined and status_of(subject, vm.node) is not None:
         yield Check("definition", Verdict.WARN, f"{text}; only libvirt on {subject.label(vm.node)} keeps it")
     else:
         way = "upgrade the master, or first save the output of coroctl inventory export"
@@ -361,7 +396,11 @@ def _forget(subject: Subject) -> Iterator[Effect]:
     vm = subject.vm
     name = subject.name
     is_earlier = _has_earlier_master(subject)
-    if vm is None or is_defined_on_owner(vm):
+    if vm is not None and was_undefined(subject, vm):
+        left = "nothing remains of its definition" if is_earlier else "only a file with its definition remains"
+        guest = "" if vm.seen is Seen.OFF else f"; a guest that still runs on {subject.label(vm.node)} is not stopped"
+        yield Effect("machine", f"{name} was undefined with virsh, and is no longer managed: {left}{guest}")
+    elif vm is None or is_defined_on_owner(vm):
         where = _where(subject, vm) if vm is not None else "where it is"
         yield Effect("machine", f"{name} stays as it is, {where}, and is no longer managed")
     elif is_earlier or (vm.node != NOBODY and status_of(subject, vm.node) is None):
@@ -441,6 +480,11 @@ def _dangers(subject: Subject) -> Iterator[str]:
 
 
 # Helpers
+
+
+def as_argument(subject: Subject, node: NodeId) -> str:
+    """Return the node as it is typed in a command."""
+    return shlex.quote(subject.facts.node(node).name or str(node))
 
 
 def _is_awaited(subject: Subject) -> bool:

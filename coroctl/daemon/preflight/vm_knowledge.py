@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.hosts import lacks
 from coroctl.decision.vms.node import reports
+from coroctl.decision.vms.node.identity import UNDEFINED
 from coroctl.decision.vms.node.live_migration import is_in_doubt
 from coroctl.decision.vms.node.strays import MISSING
 from coroctl.decision.vms.types import Seen
@@ -45,6 +46,11 @@ def is_suspended(subject: Subject, node: NodeId) -> bool:
     return fact is not None and fact.suspended
 
 
+def is_in_maintenance(subject: Subject, node: NodeId) -> bool:
+    member = subject.ctx.files.settings.member(node)
+    return member is not None and member.maintenance is not None
+
+
 def warnings_about(subject: Subject, vm: ManagedVm, node: NodeId) -> list[str]:
     """Return a node's warnings about a VM. Another node's heartbeats carry only its first notices."""
     if subject.known is not None and node == subject.ctx.instance.node:
@@ -63,6 +69,11 @@ def lacks_something(subject: Subject, vm: ManagedVm, node: NodeId) -> bool:
 def was_migrated_away(subject: Subject, vm: ManagedVm) -> bool:
     """Return True if the owner says that the VM has left it, and that no node has taken it over (M8)."""
     return MISSING in warnings_about(subject, vm, vm.node)
+
+
+def was_undefined(subject: Subject, vm: ManagedVm) -> bool:
+    """Return True if the owner says that somebody has removed the VM's definition (M12)."""
+    return UNDEFINED in warnings_about(subject, vm, vm.node)
 
 
 def runs(vm: ManagedVm) -> bool:

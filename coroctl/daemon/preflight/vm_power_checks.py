@@ -9,24 +9,24 @@ import shlex
 from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
-from coroctl.control.preflight import NO_VMS
+from coroctl.control.preflight import NO_VMS, Holdup
 from coroctl.daemon.preflight import vm_checks
 from coroctl.daemon.preflight.checks import safe
 from coroctl.daemon.preflight.vm_knowledge import (
+    is_in_maintenance,
     is_sure,
     is_suspended,
     lacks_something,
     may_run,
     runs,
     status_of,
-    warnings_about,
     was_migrated_away,
+    was_undefined,
 )
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.master import other_copies
 from coroctl.decision.vms.master.wanted_state import should_be_stopped
 from coroctl.decision.vms.node.dormant import is_dormant
-from coroctl.decision.vms.node.identity import UNDEFINED
 from coroctl.decision.vms.types import NOTICES_MAX, Alias, Seen, Wanted
 from coroctl.words import agreeing, listed, plural
 
@@ -87,7 +87,7 @@ def nothing(subject: Subject) -> str:
 def _may_be_undefined(subject: Subject, vm: ManagedVm) -> bool:
     """M12: return True unless the owner is known to have the VM's definition, which either request restores."""
     status = status_of(subject, vm.node)
-    if status is None or UNDEFINED in warnings_about(subject, vm, vm.node):
+    if status is None or was_undefined(subject, vm):
         return True
     return vm.node != subject.ctx.instance.node and len(status.notices) >= NOTICES_MAX
 
@@ -129,19 +129,32 @@ def _managed(subject: Subject) -> Iterator[Check]:
 
 
 def _owners(subject: Subject) -> Iterator[Check]:
-    for node, vms in _by_owner(_concerned(subject)).items():
-        if obstacle := _obstacle(subject, node):
-            text = f"{subject.label(node)} {obstacle}; until then, the request for {_names(vms)} is only stored"
-            yield Check("owner", Verdict.WARN, text)
+    owned = _by_owner(_concerned(subject))
+    for node, why in holdups(subject):
+        yield Check("owner", Verdict.WARN, f"{why}; until then, the request for {_names(owned[node])} is only stored")
+
+
+def holdups(subject: Subject) -> tuple[Holdup, ...]:
+    """Return the owners for which a stop or a start would wait."""
+    if subject.plan.verb not in VERBS:
+        return ()
+    obstacles = {node: _obstacle(subject, node) for node in _by_owner(_concerned(subject))}
+    return tuple(Holdup(node, f"{subject.label(node)} {why}") for node, why in obstacles.items() if why)
 
 
 def _obstacle(subject: Subject, node: NodeId) -> str:
     """Return why the node cannot stop or start a VM now, and what ends that; empty if it can."""
     status = status_of(subject, node)
+    member = subject.ctx.files.settings.member(node)
+    state = "in maintenance" if is_in_maintenance(subject, node) else "suspended"
+    way_back = vm_checks.way_back(subject, node)
+    if status is None and member is not None and member.suspended:
+        return f"is unreachable and {state}: when it is back, run {way_back}"
     if status is None:
-        return "is unreachable, and must return or be confirmed dead"
-    if is_suspended(subject, node):
-        return "is suspended, and must be resumed"
+        confirm = f"coroctl confirm-dead {vm_checks.as_argument(subject, node)}"
+        return f"is unreachable, and must return or be fenced; if it is powered off, run {confirm}"
+    if is_suspended(subject, node) or (member is not None and member.suspended):
+        return f"is {state}: run {way_back}"
     return "cannot reach libvirt, which must be running" if status.free_mib < 0 else ""
 
 
@@ -309,7 +322,7 @@ def _start_of(subject: Subject, vm: ManagedVm) -> str:
     what = f"{vm.name} ({vm.memory_mib} MiB)"
     if vm.node == NOBODY:
         return f"{what}, which no node has, is started on a node that has room for it"
-    if _has_process(vm):
+    if _has_process(vm) and not vm.is_stopping:
         return f"{what} is kept running on {subject.label(vm.node)}"
     return f"{what} is started on {subject.label(vm.to or vm.node)}"
 

@@ -91,7 +91,7 @@ class ManagedVm(NamedTuple):
     live: Position = NOTHING
     """M6: the position of the operation that asks for a live migration to `to`. NOTHING: the VM is stopped first."""
     stayed: str = ""
-    """Why the VM's last live migration failed; kept until the next move."""
+    """Why the VM's last live migration failed; kept until the next move, stop or start."""
 
     @property
     def is_stopping(self) -> bool:
@@ -246,6 +246,8 @@ class WaitsFor(Enum):
 
 BY_ITSELF = frozenset({WaitsFor.AGENT, WaitsFor.RETRY, WaitsFor.WATCHDOG})
 """Waits that end without an operator."""
+NOT_DEFINED = "no node is known to have it defined"
+"""The answer to `vm forget` begins with these words if only the saved file may remain."""
 BOOTING = "it may still be booting; confirm-dead ends the wait"
 """The `why` of a wait for a booting node. Protocol 5 recognises that wait by these words."""
 

@@ -127,8 +127,8 @@ async def test_a_live_move_that_fails_ends_at_once_with_the_reason(
             capsys.readouterr()
             assert await typed(cluster, ONE, monkeypatch, "vm", "move", "a", "node3", "--yes") == 4
             moved = capsys.readouterr()
-            stays = "running on node2, and stays there: the disks are not shared"
-            assert moved.err == f"coroctl: FAILED, and nothing was changed: a was not moved, and is {stays}\n"
+            stays = "a was not moved from node2: the disks are not shared"
+            assert moved.err == f"coroctl: FAILED, and nothing was changed: {stays}\n"
             assert runs_on(cluster, "a") == [TWO]
         cluster.sim_nodes[TWO].vm_core.hypervisor.migration_faults.clear()
         assert await typed(cluster, ONE, monkeypatch, "vm", "move", "a", "node3", "--yes") == 0

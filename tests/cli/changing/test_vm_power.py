@@ -87,7 +87,7 @@ async def test_a_start_that_fails_everywhere_ends_with_the_reason_and_one_after_
         await make_unstartable(cluster)
         assert await typed(cluster, THREE, monkeypatch, "vm", "start", "a", "--yes") == 1
         failure = capsys.readouterr().err
-        assert "a does not run: its start failed on node 1, 2, 3: " in failure
+        assert "a does not run: its start failed on node1, node2 and node3: " in failure
         assert "to repair the VM, run coroctl vm stop a" in failure
         repair(cluster)
         assert await typed(cluster, THREE, monkeypatch, "vm", "start", "a", "--yes") == 0
@@ -125,7 +125,37 @@ async def test_forget_names_the_file(tmp_path: Path, monkeypatch: Any, capsys: A
         assert await typed(cluster, THREE, monkeypatch, "vm", "forget", "a", "--yes") == 0
         shown = capsys.readouterr().out
         assert "first saved to a file on node1" in shown
-        assert " s: its definition is saved in " in shown
+        assert " s: its definition is saved in kept/a.tar.gz on node1\n" in shown
+
+
+async def test_forget_says_how_to_use_the_file_after_virsh_undefine(
+    tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None
+) -> None:
+    async with machines(tmp_path) as cluster:
+        await adopt(cluster, monkeypatch, "off")
+        cluster.sim_nodes[TWO].vm_core.hypervisor.drop("off")
+        await until(lambda: bool(cluster.served[ONE].vms()["notices"]))
+        assert await typed(cluster, ONE, monkeypatch, "vm", "forget", "off", "--yes") == 0
+        shown = " ".join(capsys.readouterr().out.split())
+        assert "off was undefined with virsh, and is no longer managed: only a file with its definition" in shown
+        assert "stays as it is" not in shown
+        assert shown.endswith(
+            "on node1. To get the VM back, unpack that file with tar -xf, and run virsh define domain.xml"
+        )
+
+
+@pytest.mark.parametrize(("verb", "name"), [("start", "off"), ("stop", "a")])
+async def test_a_request_for_a_suspended_node_names_the_command_that_lets_it_go_on(
+    tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None, verb: str, name: str
+) -> None:
+    async with machines(tmp_path) as cluster:
+        await adopt(cluster, monkeypatch, name)
+        assert await typed(cluster, ONE, monkeypatch, "suspend", "node2", "--yes") == 0
+        assert await typed(cluster, ONE, monkeypatch, "vm", verb, name, "--yes") == 5
+        stored = f"the request for {name} is only stored, because node2 is suspended: run coroctl resume node2\n"
+        assert capsys.readouterr().err.endswith(stored)
+        assert await typed(cluster, ONE, monkeypatch, "resume", "node2", "--yes") == 0
+        await until(lambda: runs_on(cluster, name) == ([TWO] if verb == "start" else []))
 
 
 async def test_a_dormant_vm_is_not_started_beside_another_copy(

@@ -15,6 +15,7 @@ from coroctl.daemon.inventory.storage_thread import StorageThread
 from coroctl.daemon.inventory.unmanaged_search import QUESTION
 from coroctl.daemon.inventory.vm_core_loop import VmAdapters, VmCoreLoop
 from coroctl.daemon.peers.tcp_protocol import About, Question
+from coroctl.daemon.preflight.inputs import Lookup
 from coroctl.decision.core import Start
 from coroctl.decision.events import Asked, FileStaged, Guard, Stored, Tick
 from coroctl.decision.lease_types import Identity, PersistentState
@@ -25,6 +26,7 @@ from coroctl.decision.vms.events import DomainRead, Done, Hypervisor, Hypervisor
 from coroctl.decision.vms.types import Domain, Position, Seen
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, Role
+from coroctl.model.vms import Unmanaged, UnmanagedVm
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -229,3 +231,32 @@ async def test_the_time_of_grace_runs_although_no_client_looks(tmp_path, domains
         patch.setattr("coroctl.daemon.inventory.vm_core_loop.now_us", lambda: now_us() + 31_000_000)
         assert house.host.summary_json()["outages"] == [{"state": "paused", "machines": 1, "names": ["a"]}]
     await house.end()
+
+
+@pytest.mark.parametrize(
+    ("name", "listed", "is_absent", "namesakes"),
+    [
+        ("typo", Unmanaged(()), True, ()),
+        ("a", Unmanaged(()), True, (ALONE,)),
+        ("a", None, False, (ALONE,)),
+        ("typo", Unmanaged((), omitted=1), False, ()),
+        ("c", Unmanaged((UnmanagedVm("c", NodeId(2), "uuid c", "off", 1),)), False, ()),
+    ],
+)
+async def test_a_vm_is_absent_only_if_its_host_lists_all_others(
+    tmp_path, domains, monkeypatch, name, listed, is_absent, namesakes
+) -> None:
+    async def hang_up(_node, _name):
+        raise CoroctlError("no definition")
+
+    async def by_host(known):
+        return await real(known) | {NodeId(2): listed}
+
+    house = House(tmp_path, domains)
+    house.vm_definition = hang_up
+    real = house.host._unmanaged_by_host
+    monkeypatch.setattr(house.host, "_unmanaged_by_host", by_host)
+    house.enter()
+    found = await house.host.find(NodeId(2), name)
+    await house.end()
+    assert found == Lookup(None, "no definition", is_absent=is_absent, namesakes=namesakes)

@@ -72,3 +72,9 @@ async def test_a_node_that_has_none_is_an_error() -> None:
     async with served(serving(b"")) as server:  # type: ignore[arg-type]
         with pytest.raises(PullError):
             await client(server).inventory(N2, AT)
+
+
+async def test_a_daemon_that_hangs_up_is_not_called_unreachable() -> None:
+    async with served(serving(b"")) as server:  # type: ignore[arg-type]
+        with pytest.raises(PullError, match=r"^its corolistener sent no definition: it may have no such VM"):
+            await client(server).vm_definition(N2, "a")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coroctl.changes import Verdict
+from coroctl.control.operations import check_force
 from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
 from coroctl.daemon.preflight.preflight import run_checks
 from coroctl.daemon.status.facts import DaemonFacts
@@ -14,6 +15,7 @@ from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.types import Domain, Seen
 from coroctl.model import NodeId
 from coroctl.sim.clock import SECOND
+from tests.daemon.preflight.vm_cluster import objections, preflight
 from tests.schedules.scenario import build, parse
 
 ONE, TWO, THREE = (NodeId(number) for number in (1, 2, 3))
@@ -50,3 +52,23 @@ def test_other_copies_are_checked_and_cannot_be_forced(cluster, seen, on_two, ve
     assert check.verdict is verdict
     assert words in check.reason
     assert (check in result.failing(("copies",))) == (verdict is Verdict.FAIL)
+
+
+@pytest.mark.parametrize(
+    ("lookup", "objection"),
+    [
+        (Lookup(is_absent=True), "refuse: node 3 has no VM named a; coroctl vms lists the VMs that can be adopted"),
+        (
+            Lookup(is_absent=True, namesakes=(TWO,)),
+            "refuse: node 3 has no VM named a; it is on node 2: run coroctl vm adopt a 2",
+        ),
+        (
+            Lookup(why="no answer", namesakes=(ONE, TWO)),
+            "fail: a on node 3: no answer; it is on node 1 and node 2: run coroctl vm adopt a NODE",
+        ),
+    ],
+)
+def test_force_is_offered_only_if_the_node_may_have_the_vm_but_is_always_accepted(cluster, lookup, objection):
+    found = preflight(cluster, Edit(ChangeKind.VM_ADOPT, THREE, text="a"), lookup)
+    assert objections(found) == {"found": objection}
+    check_force(found, frozenset({"found"}))

@@ -9,6 +9,7 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import ALL_VMS, ChangeKind, Edit
 from coroctl.decision.vms.events import Inspected
 from coroctl.decision.vms.types import LACKS, Notice, Seen
+from coroctl.model import Maintenance, Stage
 from coroctl.sim.clock import SECOND
 from coroctl.sim.world.hypervisor import TOTAL_MIB, sim_vm
 from tests.daemon.preflight.vm_cluster import effects, objections, played, preflight, stop_libvirt
@@ -37,7 +38,7 @@ def test_a_guest_that_an_operator_has_paused_is_stopped_only_by_force_and_is_not
 def test_a_guest_on_a_suspended_node_waits_and_is_resumed_first() -> None:
     found = preflight(played("8 ask 1 SUSPEND 2\n"), STOP)
     assert objections(found) == {
-        "owner": "warn: node 2 is suspended, and must be resumed; until then, the request for a is only stored"
+        "owner": "warn: node 2 is suspended: run coroctl resume 2; until then, the request for a is only stored"
     }
     assert "a on node 2 is resumed, shut down" in effects(found)
 
@@ -115,4 +116,30 @@ def test_an_earlier_release_on_a_node_that_was_removed_does_not_count() -> None:
 @pytest.mark.parametrize("edit", [STOP, START])
 def test_nothing_is_promised_for_a_vm_that_is_not_managed(edit) -> None:
     found = preflight(played(), edit._replace(text="all VMs"))
-    assert (objections(found), found.effects) == ({"managed": "refuse: no VM named all VMs is managed"}, ())
+    refusal = "refuse: no VM named all VMs is managed; to manage it, run coroctl vm adopt 'all VMs' NODE"
+    assert (objections(found), found.effects) == ({"managed": refusal}, ())
+
+
+@pytest.mark.parametrize(
+    ("story", "why"),
+    [
+        ("", "node 2 is in maintenance: run coroctl maintenance 2 --end"),
+        ("12 stop 2\n", "node 2 is unreachable and in maintenance: when it is back, run coroctl maintenance 2 --end"),
+    ],
+)
+def test_a_maintenance_is_not_ended_with_resume(story, why) -> None:
+    cluster = played(f"{ALL_STOPPED}10 ask 1 SUSPEND 2\n{story}", until_s=20)
+    asked = cluster.sim_nodes[1]
+    files = asked.state.files
+    members = tuple(
+        member._replace(maintenance=Maintenance(Stage.OUT)) if member.node == 2 else member
+        for member in files.settings.members
+    )
+    asked.state = asked.state._replace(files=files._replace(settings=files.settings._replace(members=members)))
+    assert preflight(cluster, START).holdups == ((2, why),)
+
+
+def test_with_all_hosts_suspended_the_refusal_names_resume() -> None:
+    cluster = played(f"{ALL_STOPPED}10 ask 1 SUSPEND 2\n12 ask 1 SUSPEND 3\n14 ask 1 SUSPEND 1\n", until_s=25)
+    refusal = objections(preflight(cluster, START_ALL))["holder"]
+    assert refusal.endswith("needs a master, and all hosts are suspended: first run coroctl resume NODE")

@@ -14,8 +14,9 @@ from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import KeepDefinition, LogEvent
 from coroctl.decision.vms.master import requests, wanted_state
+from coroctl.decision.vms.node.identity import UNDEFINED
 from coroctl.decision.vms.state import Forgetting
-from coroctl.decision.vms.types import NOTHING, Forgotten, Seen, Stop, Wanted
+from coroctl.decision.vms.types import NOT_DEFINED, NOTHING, Forgotten, Notice, Seen, Stop, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.events import DefinitionKept, VmRequest
@@ -83,8 +84,9 @@ def hand_back(ctx: VmStepContext, forgetting: Forgetting, vm: ManagedVm) -> Forg
 
 def finish(ctx: VmStepContext, forgetting: Forgetting, vm: ManagedVm) -> None:
     remark = f"its definition is saved in {forgetting.path} on node {ctx.instance.node}"
-    if not is_defined_on_owner(vm):
-        remark = f"no node is known to have it defined; {remark}"
+    owner = requests.vm_status_of(ctx, vm.node)
+    if not is_defined_on_owner(vm) or (owner is not None and Notice(vm.name, UNDEFINED) in owner.notices):
+        remark = f"{NOT_DEFINED}; {remark}"
     elif forgetting.has_stopped:
         remark = f"it is defined on node {vm.node}, and off; {remark}"
     ctx.log(LogEvent.FORGOTTEN, vm.name, vm.node, remark)

@@ -83,14 +83,14 @@ def copies_found(ctx: VmStepContext, event: CopiesFound) -> None:
 
 def want_off(ctx: VmStepContext, vm: ManagedVm, stop: Stop, actor: str) -> None:
     """Store a stop request. That ends the VM's retries."""
-    replication.make(ctx, Adopted(vm._replace(wanted=Wanted.OFF, stop=stop, tried=())), actor)
+    replication.make(ctx, Adopted(vm._replace(wanted=Wanted.OFF, stop=stop, tried=(), stayed="")), actor)
     ctx.log(LogEvent.WANTED_OFF, vm.name, vm.node)
     retries.end(ctx, vm.name)
 
 
 def want_running(ctx: VmStepContext, vm: ManagedVm, actor: str = "", why: str = "") -> None:
     """Have the VM kept running. If it waits for a retry, every node may try again at once."""
-    replication.make(ctx, Adopted(vm._replace(wanted=Wanted.RUNNING, stop=Stop.NONE, tried=())), actor)
+    replication.make(ctx, Adopted(vm._replace(wanted=Wanted.RUNNING, stop=Stop.NONE, tried=(), stayed="")), actor)
     ctx.log(LogEvent.WANTED_RUNNING, vm.name, vm.node, why)
     retries.end(ctx, vm.name)
 

@@ -397,9 +397,10 @@ def ended(ctx: VmStepContext, number: int, why: str | None, detail: str = "") ->
 def failed(ctx: VmStepContext, name: str, command: VmCommand, why: str) -> None:
     """Record that a command has failed."""
     vm = ctx.inventory.vms.get(name)
+    detail = f"{command.value}: {why.removeprefix(f'{command.value} {name}: ')}"
     # A VM that a migration has left where it was has not failed. That is logged as STAYED.
     if command is not VmCommand.MIGRATE or vm is None or is_off(ctx, vm):
-        ctx.log(LogEvent.COMMAND_FAILED, name, detail=f"{command.value}: {why}")
+        ctx.log(LogEvent.COMMAND_FAILED, name, detail=detail)
     if vm is not None and is_for_the_next_node(ctx, vm, command):
         if is_off(ctx, vm):
             give_up(ctx, vm, Seen.FAILED, why)
@@ -410,7 +411,7 @@ def failed(ctx: VmStepContext, name: str, command: VmCommand, why: str) -> None:
         allow_again(ctx, name)  # the next request for a migration is a new one
         not_copied(ctx, name, why)
     else:
-        ctx.alarm(Alarm.COMMAND, name, f"{command.value}: {why}")
+        ctx.alarm(Alarm.COMMAND, name, detail)
 
 
 def is_for_the_next_node(ctx: VmStepContext, vm: ManagedVm, command: VmCommand) -> bool:

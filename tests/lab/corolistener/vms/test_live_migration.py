@@ -245,7 +245,7 @@ def test_the_target_is_switched_off_while_a_machine_is_copied(vm_cluster: VmClus
     operator.join(120)
     print(*said)
     assert said[0].startswith("4\n")
-    assert f"{one.name} was not moved, and is running on {one.source}, and stays there" in said[0]
+    assert f"{one.name} was not moved from {one.source}: " in said[0]
     counted = counts(vm_cluster, one, one.source)
     assert counted == list(range(counted[0], counted[0] + len(counted)))
     start(vm_cluster, dead)
