@@ -39,8 +39,8 @@ SCRIPTS = {
     " 11 order-fails 2 PAUSE for=60; 12 isolate 2 for=10; end 40",
 }
 """For each alarm, a scenario or its commands, in which the cause comes and goes."""
-LEFT_OUT = (Alarm.ADDRESS_GONE, VmAlarm.NOT_STORED)
-"""The first ends in the step that raises it, and tests/decision/test_definitions.py covers the second."""
+LEFT_OUT = (Alarm.ADDRESS_GONE, VmAlarm.NOT_STORED, VmAlarm.SET_ASIDE)
+"""The first ends in the step that raises it. test_definitions.py and test_wanted_state.py cover the others."""
 
 
 def ends(alarm, script):
