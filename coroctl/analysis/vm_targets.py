@@ -20,7 +20,7 @@ class Target(NamedTuple):
     vm: VmView
     node: NodeId | None
     why: Note | None = None
-    """Why there is no `node`."""
+    """If no node can take the VM, this says why."""
 
 
 def free_memory(snapshot: Snapshot, without: Collection[NodeId]) -> dict[NodeId, int]:

@@ -37,17 +37,17 @@ class Paused(NamedTuple):
     node: NodeId
     machines: int
     names: tuple[str, ...] = ()
-    """The first few of them."""
+    """Only the first few VMs are named, so that the summary stays small."""
 
 
 class Outage(NamedTuple):
     """The VMs that should run, and are in another state for longer than a start or a move explains."""
 
     state: str
-    """down, paused or unknown."""
+    """The state is ``down``, ``paused`` or ``unknown``."""
     machines: int
     names: tuple[str, ...]
-    """The first few of them."""
+    """Only the first few VMs are named, so that the summary stays small."""
 
 
 class VmNotice(NamedTuple):
@@ -115,4 +115,4 @@ class Unmanaged(NamedTuple):
     unknown: tuple[NodeId, ...] = ()
     """The hosts that have not reported theirs."""
     omitted: int = 0
-    """How many more there are."""
+    """This many further VMs are not listed, because each host reports a limited number."""

@@ -51,7 +51,8 @@ def run(args: argparse.Namespace) -> int:
     def name(node: NodeId) -> str:
         return names.get(node) or f"node {node}"
 
-    vms, now = typed_json.read(tuple[VmView, ...], found["machines"]), time.time()
+    vms = typed_json.read(tuple[VmView, ...], found["machines"])
+    now = time.time()
     lines = [_wait(one, name(one["node"]), now) for one in found["recovery"]]
     lines += table(_HEADER, [_row(one, name) for one in vms], right=(4,)) if vms else ["no VMs are managed"]
     lines += [plain(f"{one.name} was not moved: {one.stayed}") for one in vms if one.stayed]

@@ -176,7 +176,8 @@ def hot_plugged_disks(live_xml: str, xml: str) -> list[str]:
 def _writable(domain: Element) -> dict[str, tuple[str | None, ...]]:
     found = {}
     for disk in domain.iterfind("devices/disk"):
-        source, target = disk.find("source"), disk.find("target")
+        source = disk.find("source")
+        target = disk.find("target")
         if source is not None and target is not None and _is_lasting(disk):
             found[target.get("dev", "")] = tuple(map(source.get, ("file", "dev", "name", "volume")))
     return found

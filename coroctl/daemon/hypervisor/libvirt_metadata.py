@@ -64,7 +64,8 @@ def in_order(records: Iterable[Record]) -> tuple[Record, ...]:
 
 def add_records(records: tuple[Record, ...], session: Session, uuid: str) -> None:
     """Tell libvirt of the snapshots and checkpoints that it does not know. No disk image is changed."""
-    virt, domain = library(), session.need(uuid)
+    virt = library()
+    domain = session.need(uuid)
     known = {(one.kind, one.name) for one in _records(domain)}
     for record in records:
         if (record.kind, record.name) in known:

@@ -316,7 +316,8 @@ class Session:
 
     def migrates(self, uuid: str) -> bool:
         """Return True if the VM is being migrated or saved: such a job does not keep other calls waiting."""
-        virt, domain = self._virt, self.find(uuid)
+        virt = self._virt
+        domain = self.find(uuid)
         try:
             job = {} if domain is None else domain.jobStats()
         except virt.libvirtError as error:

@@ -54,8 +54,8 @@ class StartWatch:
         """Set, and replaced by a new event, whenever there is something new to check."""
 
     def wake(self) -> None:
-        news, self._news = self._news, asyncio.Event()
-        news.set()
+        self._news.set()
+        self._news = asyncio.Event()
 
     async def at_once(self, texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
         """Check these definitions anew, and return the reasons of each. What takes too long is a reason, too."""
@@ -93,7 +93,8 @@ class StartWatch:
         self.reasons = {name: reasons for name, reasons in self.reasons.items() if name in texts}
         self._suspects = {name: due for name, due in self._suspects.items() if name in texts}
         self.judged &= texts.keys()
-        known, self._needs = self._needs, {}
+        known = self._needs
+        self._needs = {}
         if not texts:
             return
         view = self._check.view(Freshness(self._round_began))

@@ -32,7 +32,7 @@ long has one of its images opened."""
 
 
 class Place(NamedTuple):
-    """Where a path leads."""
+    """A path leads to this place once its symbolic links are followed."""
 
     path: str
     mount: Mount

@@ -96,7 +96,7 @@ class VmWatch:
     def is_checking(self) -> bool:
         """Whether one of the VMs that were managed at the daemon's start has not been judged yet."""
         if self._first_names:
-            self._first_names = frozenset(self._first_names & self._vms.keys() - self._starts.judged)
+            self._first_names = frozenset((self._first_names & self._vms.keys()) - self._starts.judged)
         return bool(self._first_names)
 
     def forget(self, name: str) -> None:

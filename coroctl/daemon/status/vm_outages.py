@@ -25,7 +25,7 @@ class Absence(NamedTuple):
     """A VM that should run is not known to."""
 
     state: str
-    """As `Outage.state`."""
+    """It has the same values as `Outage.state`."""
     outage_from: float
     """When this becomes an outage, on the caller's clock."""
 

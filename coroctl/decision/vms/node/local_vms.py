@@ -64,6 +64,7 @@ def owned(ctx: VmStepContext) -> list[ManagedVm]:
 def act(ctx: VmStepContext) -> None:
     """Give the hypervisor the commands that the rules ask for."""
     forget_given_up(ctx)
+    forget_former_vms(ctx)
     identity.note_renamed(ctx)
     identity.note_rivals(ctx)
     if ctx.local.domains is not None:
@@ -329,6 +330,10 @@ def forget_given_up(ctx: VmStepContext) -> None:
     kept = {name: one for name, one in given_up.items() if name in vms and vms[name].grant == one.grant}
     if len(kept) < len(given_up):
         ctx.local = ctx.local._replace(given_up=kept)
+
+
+def forget_former_vms(ctx: VmStepContext) -> None:
+    """Drop the notes about stops and definitions of VMs that this node no longer owns."""
     local = ctx.local
     if local.stopped or local.defined or local.undefined:
         ctx.local = local._replace(
