@@ -457,7 +457,10 @@ class Daemon:
         listener, own = self.file.now.cluster.listener, self.master.resources.config
         beat_us, state = listener.heartbeat_ms * 1000, self.core_loop.state
         drops_pings = state is not None and state.reach.drops_pings
-        return Watched(own.virtual_ips, listener.service_probe, beat_us, bool(own.listener.ping_target), drops_pings)
+        has_target = bool(own.listener.ping_target)
+        return Watched(
+            own.virtual_ips, listener.service_probe, beat_us, has_target, drops_pings, self.master.grace_ms()
+        )
 
     def _replica_reports(self) -> dict[NodeId, ReplicaReport]:
         return self.peer_network.transport.replicas

@@ -82,7 +82,10 @@ class DowntimeMeter:
 
     def stepped(self, state: State) -> None:
         record = self.record
-        self._pinged_at = 0 if state.environment.ping else self._pinged_at or now_us() - PING_SILENCE_US
+        if state.environment.ping:
+            self._pinged_at = 0
+        elif not self._pinged_at:
+            self._pinged_at = now_us() - PING_SILENCE_US - self._daemon.master.grace_ms() * 1000
         fails_check = state.environment.check in FAILS_CHECK and self._daemon.node_check.failing_since
         self._follow_switch(state)
         if fails_check or self.closed_at or self._daemon.pause.problem or not _should_answer(state):

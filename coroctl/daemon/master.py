@@ -6,6 +6,7 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING
 
+from coroctl.conf.lease_length import network_grace_ms
 from coroctl.conf.schema import Applies, keys_that
 from coroctl.daemon import master_resources
 from coroctl.daemon.clock import TooLate, now_us
@@ -52,7 +53,13 @@ class Master:
         vms: Callable[[Step], Awaitable[None]],
         tasks: Tasks,
     ) -> None:
-        self._make = partial(master_resources.make, post_event=post_event, note=note, closures=self._closures)
+        self._make = partial(
+            master_resources.make,
+            post_event=post_event,
+            note=note,
+            closures=self._closures,
+            ping_grace_ms=self.grace_ms,
+        )
         self._post_event = post_event
         self._run_file = RunFile(run_file)
         self._former = read_facts(run_file)
@@ -213,9 +220,8 @@ class Master:
         """Return the group of addresses. A master without any gets an empty one, whose timer runs."""
         vip = self.resources.vip
         if vip is None:
-            vip = AddressGroup(
-                (), self.resources.config.listener.ping_target or "", self._post_event, self._note, wait=False
-            )
+            target = self.resources.config.listener.ping_target or ""
+            vip = AddressGroup((), target, self._post_event, self._note, wait=False, ping_grace_ms=self.grace_ms)
             await vip.installed.wait()
             self.resources = self.resources._replace(vip=vip)
             renewal, self._idle_renewal = self._idle_renewal, None
@@ -292,6 +298,10 @@ class Master:
         else:
             vip.renewed_until = max(vip.renewed_until, until)
             NFTABLES.begin(partial(_renew, vip.dead_man, number, until, follow), done, failed, hurry=hurry)
+
+    def grace_ms(self) -> int:
+        """Return how much longer than usual pings may go unanswered."""
+        return network_grace_ms(self.resources.config.listener.lease_ms)
 
     def _closures(self) -> Closures:
         return self.resources.closures()

@@ -40,12 +40,14 @@ def make(
     post_event: Callable[[Event], None],
     note: Note,
     closures: Callable[[], Closures],
+    ping_grace_ms: Callable[[], int],
     *,
     wait: bool = True,
 ) -> MasterResources:
     """Create the objects. This installs the dead-man in the kernel, and changes nothing else."""
     ips = config.virtual_ips
-    vip = AddressGroup(ips, config.listener.ping_target or "", post_event, note, wait=wait) if ips else None
+    target = config.listener.ping_target or ""
+    vip = AddressGroup(ips, target, post_event, note, wait=wait, ping_grace_ms=ping_grace_ms) if ips else None
     watch = ServiceWatch(service, config, post_event, closures) if service else None
     return MasterResources(config, vip, service, watch)
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.conf.document import Document
+from coroctl.conf.lease_length import with_fitting_timing
 from coroctl.conf.schema import PRIVILEGED_PORT
 from coroctl.errors import ConfigError
 from coroctl.lab import manager_stub
@@ -11,7 +13,6 @@ from coroctl.lab.fencing import fencing
 from coroctl.lab.vms import vms
 
 if TYPE_CHECKING:
-    from coroctl.conf.document import Document
     from coroctl.lab.lifecycle import Wanted
     from coroctl.lab.plan import NodePlan, Plan
 
@@ -44,7 +45,7 @@ def default_conf(plan: Plan, wanted: Wanted) -> bytes:
         _node_block(node, None if plain else _prio(position), _links(plan, wanted.transport, node.addresses))
         for position, node in enumerate(plan.nodes)
     )
-    return f"""\
+    data = f"""\
 totem {{
   version: 2
   cluster_name: VMmanager
@@ -68,6 +69,9 @@ logging {{
 }}
 
 {"" if plain else _sections(wanted, plan)}""".encode()
+    if not wanted.listener:
+        return data
+    return with_fitting_timing(Document.parse(data), shared_disk=plan.service is not None).render()
 
 
 def _sections(wanted: Wanted, plan: Plan) -> str:

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
+from coroctl.conf.lease_length import DATA_LEASE_MS
 from coroctl.conf.rules.schema import value_problem
 from coroctl.conf.schema import PRIVILEGED_PORT, SECTIONS, Key, Type, default_of
 from coroctl.conf.settable import completed
@@ -20,6 +21,10 @@ if TYPE_CHECKING:
     from coroctl.daemon.service.members import Members
 
 SECTION = "corolistener"
+_LEASE_HELP = (
+    f"time until a silent master is replaced; default {default_of(SECTION, 'lease_ms')},"
+    f" or {DATA_LEASE_MS} with a replica or a shared disk"
+)
 OPTIONS = {
     "cloud_ip": ("ADDRESSES", "the virtual IPs, separated by commas; each is IP[/BITS][@DEVICE]"),
     "cloud_ip_dev": ("DEVICE", f"their device; detected with --hosts, else {default_of(SECTION, 'cloud_ip_dev')}"),
@@ -39,7 +44,7 @@ OPTIONS = {
     "failback_delay_s": ("SECONDS", f"wait before a failback; default {default_of(SECTION, 'failback_delay_s')}"),
     "fencing": ("none|agent", "agent: a fence agent powers a failed master off; needed for a shared disk"),
     "single_copy_after_s": ("SECONDS", "two database hosts: the master commits alone after this long; default never"),
-    "lease_ms": ("MS", f"time until a silent master is replaced; default {default_of(SECTION, 'lease_ms')}"),
+    "lease_ms": ("MS", _LEASE_HELP),
     "heartbeat_ms": ("MS", f"time between heartbeats; default {default_of(SECTION, 'heartbeat_ms')}"),
     "port": ("PORT", f"UDP and TCP between the nodes; default {PRIVILEGED_PORT}, which only root can bind"),
 }

@@ -56,7 +56,7 @@ def lacks_here(loaded: Loaded, keys: Collection[str]) -> list[Lack]:
 
 def described(found: Members, *, fenced: bool) -> Iterator[str]:
     """Yield the lines that show the members. `fenced`: the cluster has a fence agent."""
-    is_obvious = len(found.members) < 2 and not any(member.shared_disk for member in found.members)
+    is_obvious = len(found.members) < 2 and not found.has_shared_disk
     if not is_obvious:
         yield "The service consists of these units. They start in this order on the master, and stop in reverse:"
     for member in () if is_obvious else found.members:
@@ -64,7 +64,7 @@ def described(found: Members, *, fenced: bool) -> Iterator[str]:
         yield plain("  " + ", ".join((member.name, *notes)))
     for name in found.boot_mounts:
         yield plain(f"{name} is left alone, because the boot mounts it. If the nodes share its disk, make it noauto.")
-    if not fenced and any(member.shared_disk for member in found.members):
+    if not fenced and found.has_shared_disk:
         yield "After a master has failed, no node mounts that device until you run coroctl confirm-dead."
         yield "For an automatic failover, give --fencing agent."
 

@@ -274,7 +274,7 @@ complete -c coroctl -n '_shtab_coroctl_using init' -l failback -x -d 'whether th
 complete -c coroctl -n '_shtab_coroctl_using init' -l failback-delay-s -x -d 'wait before a failback; default 60'
 complete -c coroctl -n '_shtab_coroctl_using init' -l fencing -x -d 'agent: a fence agent powers a failed master off; needed for a shared disk'
 complete -c coroctl -n '_shtab_coroctl_using init' -l single-copy-after-s -x -d 'two database hosts: the master commits alone after this long; default never'
-complete -c coroctl -n '_shtab_coroctl_using init' -l lease-ms -x -d 'time until a silent master is replaced; default 1000'
+complete -c coroctl -n '_shtab_coroctl_using init' -l lease-ms -x -d 'time until a silent master is replaced; default 1000, or 5000 with a replica or a shared disk'
 complete -c coroctl -n '_shtab_coroctl_using init' -l heartbeat-ms -x -d 'time between heartbeats; default 200'
 complete -c coroctl -n '_shtab_coroctl_using init' -l port -x -d 'UDP and TCP between the nodes; default 420, which only root can bind'
 complete -c coroctl -n '_shtab_coroctl_using init' -l prio -x -d 'a node'"'"'s priority, 0 for never master; repeatable'
@@ -312,7 +312,7 @@ complete -c coroctl -n '_shtab_coroctl_using lab up' -s h -l help -d 'show this 
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l name -x -d 'the lab'"'"'s name (default lab)'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l nodes -x -d 'number of nodes (default 3, or as many as FILE lists)'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l witness -d 'add a node that only votes; then the default of N is 2'
-complete -c coroctl -n '_shtab_coroctl_using lab up' -l token -x -d 'totem.token (default: corosync'"'"'s own)'
+complete -c coroctl -n '_shtab_coroctl_using lab up' -l token -x -d 'totem.token (default: as init chooses it)'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l transport -xka "knet udp udpu" -d transport
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l networks -xka "1 2" -d networks
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l extra-ips -x -d 'further virtual IPs, such as ipv4,ipv6@eth1'
@@ -320,7 +320,7 @@ complete -c coroctl -n '_shtab_coroctl_using lab up' -l conf -xka "(__fish_compl
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l corolistener -d 'run corolistener on every node'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l service -xka "page mariadb mysql postgresql container haproxy patroni postgresql-replicated" -d 'the service (default: page): a database on a shared disk, with --fencing agent, or a recipe'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l pacemaker -d 'run Pacemaker on every node; it has a DC after 20 s'
-complete -c coroctl -n '_shtab_coroctl_using lab up' -l lease -x -d 'lease_ms of corolistener (default: its own)'
+complete -c coroctl -n '_shtab_coroctl_using lab up' -l lease -x -d 'lease_ms of corolistener (default: as init chooses it)'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l heartbeat -x -d 'heartbeat_ms of corolistener (default: its own)'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l machines -x -d 'total number of VMs'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l disks -d 'the VMs write to qcow2 disks; some have NVRAM and a TPM'

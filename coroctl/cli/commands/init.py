@@ -14,6 +14,7 @@ from coroctl.conf.cluster import read_cluster
 from coroctl.conf.diff import diff, in_lines
 from coroctl.conf.document import Document
 from coroctl.conf.files import DEFAULT_FILE, load
+from coroctl.conf.lease_length import with_fitting_timing
 from coroctl.conf.schema import PRIVILEGED_PORT
 from coroctl.daemon.node_config import Loaded, parsed
 from coroctl.daemon.readiness.lacks import KEYS
@@ -21,7 +22,7 @@ from coroctl.daemon.service.unit_checks import Problem
 from coroctl.errors import ConfigError
 from coroctl.recipes.known import RECIPES
 from coroctl.recipes.recipe import Recipe, RecipeError
-from coroctl.setup import ping_target, recipe_steps, service_units, single_copy, swap, witness_steps
+from coroctl.setup import ping_target, recipe_steps, service_units, single_copy, swap, timing, witness_steps
 from coroctl.setup.answers import (
     ASKED,
     OPTIONS,
@@ -208,6 +209,7 @@ def _initialize(args: Options, recipe: Recipe | None, proposal: Proposal | None 
     if found.listed:
         keys["service"] = service_units.lasting_names(keys["service"], found)
     changed = with_section(with_witness, {**(recipe.keys if recipe else {}), **keys}, prios, ports)
+    changed = with_fitting_timing(changed, shared_disk=found.has_shared_disk, keep_token=manager is not None)
     changed = with_devices(changed, proposal.devices if proposal else {})
     after = (with_node_keys(changed, recipe.node_keys) if recipe else changed).render()
     difference = diff(document, Document.parse(after, "as it would be"))
@@ -223,7 +225,8 @@ def _initialize(args: Options, recipe: Recipe | None, proposal: Proposal | None 
     previews = [*(set_up.preview() if set_up else ()), *recipe_steps.preview(scripts)]
     units = service_units.described(found, fenced=keys.get("fencing") == "agent")
     advice = [ping_target.proposal(keys)] if ping_target.is_needed(cluster, keys) else []
-    for line in (*units, *(previews if args.dry_run or not args.yes else ()), *advice):
+    times = timing.described(changed, shared_disk=found.has_shared_disk)
+    for line in (*units, *(previews if args.dry_run or not args.yes else ()), *times, *advice):
         print(line, flush=True)
     if proposal and not asks:  # Otherwise the user has just confirmed each priority.
         _insist_same_master(args, proposal, loaded.cluster)

@@ -66,7 +66,7 @@ def _configure_life(verbs: _Verbs) -> None:
     up = _add(verbs, "up", _up, "start a lab, and wait until all nodes are online and quorate")
     up.add_argument("--nodes", type=int, metavar="N", help="number of nodes (default 3, or as many as FILE lists)")
     up.add_argument("--witness", action="store_true", help="add a node that only votes; then the default of N is 2")
-    up.add_argument("--token", type=int, metavar="MS", help="totem.token (default: corosync's own)")
+    up.add_argument("--token", type=int, metavar="MS", help="totem.token (default: as init chooses it)")
     up.add_argument("--transport", choices=TRANSPORTS, default="knet")
     up.add_argument("--networks", type=int, choices=(1, 2), default=1)
     text = "further virtual IPs, such as ipv4,ipv6@eth1"
@@ -76,7 +76,7 @@ def _configure_life(verbs: _Verbs) -> None:
     text = "the service (default: page): a database on a shared disk, with --fencing agent, or a recipe"
     up.add_argument("--service", choices=catalog.NAMES, default=catalog.PAGE, help=text)
     up.add_argument("--pacemaker", action="store_true", help="run Pacemaker on every node; it has a DC after 20 s")
-    up.add_argument("--lease", type=int, metavar="MS", help="lease_ms of corolistener (default: its own)")
+    up.add_argument("--lease", type=int, metavar="MS", help="lease_ms of corolistener (default: as init chooses it)")
     up.add_argument("--heartbeat", type=int, metavar="MS", help="heartbeat_ms of corolistener (default: its own)")
     up.add_argument("--machines", type=int, metavar="M", default=0, help="total number of VMs")
     up.add_argument("--disks", action="store_true", help="the VMs write to qcow2 disks; some have NVRAM and a TPM")

@@ -60,6 +60,10 @@ class Members(NamedTuple):
         return tuple(member.name for member in self.members)
 
     @property
+    def has_shared_disk(self) -> bool:
+        return any(member.shared_disk for member in self.members)
+
+    @property
     def startable(self) -> list[str]:
         return [member.name for member in self.members if member.started and member.unit.LoadState == "loaded"]
 

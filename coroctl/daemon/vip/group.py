@@ -42,6 +42,7 @@ class AddressGroup:
         note: Note,
         *,
         wait: bool = True,
+        ping_grace_ms: Callable[[], int] = lambda: 0,
     ) -> None:
         """Install the dead-man's rules, and change nothing else. Without `wait`, queue that ahead of later calls."""
         self._post_event = post_event
@@ -51,7 +52,7 @@ class AddressGroup:
         self.renewed_until = 0
         """The latest end of any renewal that was requested; 0 before the first."""
         self._dead_man_watch: DeadManWatch | None = None
-        self._uplink = Uplink(ping_target, post_event)
+        self._uplink = Uplink(ping_target, post_event, ping_grace_ms)
         self._carriers: dict[str, bool] = {}
         self._members = tuple(map(self._member, ips))
         self._order = asyncio.Lock()

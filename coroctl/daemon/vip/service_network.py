@@ -9,6 +9,7 @@ import asyncio
 from contextlib import suppress
 from functools import lru_cache
 from ipaddress import ip_address, ip_interface
+from math import ceil
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from coroctl.daemon.clock import now_us
@@ -47,6 +48,13 @@ class Watched(NamedTuple):
     has_ping_target: bool = False
     drops_pings: bool = False
     """True on a master whose ports answer although its pings fail (S7)."""
+    grace_ms: int = 0
+    """How much longer than usual the pings may go unanswered."""
+
+
+def grace_rounds(grace_ms: int, heartbeat_us: int) -> int:
+    """Return the number of rounds that cover this time."""
+    return ceil(grace_ms * 1000 / round_us(heartbeat_us))
 
 
 class _Place(NamedTuple):
@@ -73,8 +81,11 @@ class _Network:
             self.place = place
             self.close()
 
-    def turn(self, node: NodeId, others: dict[NodeId, Attachment]) -> None:
-        """End a round of `node`, and begin the next. Having nobody near to ask does not end a cut."""
+    def turn(self, node: NodeId, others: dict[NodeId, Attachment], grace: int) -> None:
+        """End a round of `node`, and begin the next. Having nobody near to ask does not end a cut.
+
+        `grace` is the number of further rounds that a cut must last before it counts.
+        """
         own, works = self.place.told.address, works_without((node,), others.values())
         near = {peer: one.address.partition("/")[0] for peer, one in others.items() if _is_near(own, one.address)}
         self.blind = 0 if (near and works) or not others else self.blind + 1
@@ -85,7 +96,9 @@ class _Network:
         if self._echo is not None:
             replies = self._echo.replies()
             answered = frozenset(peer for peer, address in near.items() if address in replies)
-            self.contact = self.contact.after(answered, works=works)
+            contact = self.contact.after(answered, works=works)
+            is_tolerated = not self.contact.cut_off and contact.outdone < ROUNDS + grace
+            self.contact = contact._replace(cut_off=False) if is_tolerated else contact
             self.missed, self.answered_at = (0, now_us()) if answered else (self.missed + 1, self.answered_at)
         with suppress(OSError):  # A round without a socket does not count.
             self._echo = self._echo or Echo(self.place.device, ipv6=":" in own)
@@ -160,6 +173,7 @@ class ServiceNetworkWatch:
     def _turn(self, peers: Peers, watched: Watched) -> None:
         heard = peers.heard_within(2 * round_us(watched.heartbeat_us))
         is_on = watched.enabled
+        grace = grace_rounds(watched.grace_ms, watched.heartbeat_us)
         reports = {node: told for node, told in peers.attachments.items() if is_on and told and node != self._node}
         networks = self._networks.values()
         for network in networks:
@@ -169,7 +183,7 @@ class ServiceNetworkWatch:
                 for one in told
                 if one.virtual_ip == network.place.told.virtual_ip
             }
-            network.turn(self._node, others)
+            network.turn(self._node, others, grace)
             has_one_way = len(network.place.told.links) == sum(map(bool, peers.own_addresses))
             if has_one_way or reports.keys() - heard:  # The lease would end, or a missing host has its own alarm.
                 network.unwatched = 0
@@ -181,9 +195,9 @@ class ServiceNetworkWatch:
             one.place.told._replace(reaches=one.contact.reaches, has_ping_target=watched.has_ping_target)
             for one in networks
         )
-        if (
-            is_silent := any(one.missed >= SILENT_ROUNDS or one.contact.cut_off for one in networks)
-        ) != self._is_silent:
+        # This gets the same grace as ping_target, because S7 compares the times at which the two fall silent.
+        is_silent = any(one.missed >= SILENT_ROUNDS + grace or one.contact.cut_off for one in networks)
+        if is_silent != self._is_silent:
             self._is_silent = is_silent
             self._post_event(HostsSilent(is_silent))
         self._report(next((one for one in networks if one.contact.cut_off and not watched.drops_pings), None))

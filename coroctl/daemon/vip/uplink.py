@@ -26,8 +26,11 @@ _ANSWER = b"bytes from "
 class Uplink:
     """Combine carrier and ping into `events.Uplink`, sent as soon as both are known and on every change."""
 
-    def __init__(self, ping_target: str, post_event: Callable[[events.Uplink], None]) -> None:
-        """`ping_target`: pinged twice a second; empty: there is none."""
+    def __init__(
+        self, ping_target: str, post_event: Callable[[events.Uplink], None], grace_ms: Callable[[], int] = lambda: 0
+    ) -> None:
+        """`ping_target`: pinged twice a second; empty: there is none. Once it has answered, it gets `grace_ms` more."""
+        self._grace_ms = grace_ms
         self._target = ping_target
         self._post_event = post_event
         self._carrier: bool | None = None
@@ -40,7 +43,7 @@ class Uplink:
     def start(self) -> None:
         """Start to ping, if there is a target."""
         if self._target:
-            self._wait_for_silence()
+            self._wait_for_silence(SILENCE_S)
             self._task = asyncio.get_running_loop().create_task(self._run())
 
     async def stop(self) -> None:
@@ -85,10 +88,10 @@ class Uplink:
                     if _ANSWER in line:
                         answered = True
                         self._answers(True)
-                        self._wait_for_silence()
+                        self._wait_for_silence(SILENCE_S + self._grace_ms() / 1000)
         return answered
 
-    def _wait_for_silence(self) -> None:
+    def _wait_for_silence(self, seconds: float) -> None:
         if self._silence is not None:
             self._silence.cancel()
-        self._silence = asyncio.get_running_loop().call_later(SILENCE_S, self._answers, False)
+        self._silence = asyncio.get_running_loop().call_later(seconds, self._answers, False)

@@ -11,12 +11,13 @@ from coroctl.conf import virtual_ips
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
 from coroctl.conf.files import DEFAULT_FILE, STATE
+from coroctl.conf.lease_length import with_fitting_timing
 from coroctl.conf.rules.schema import value_problem
 from coroctl.conf.schema import IHTTPD_PORTS, SECTIONS
 from coroctl.conf.settable import with_replication
 from coroctl.daemon.service import unit_checks
 from coroctl.model import NodeId
-from coroctl.setup import address_devices
+from coroctl.setup import address_devices, timing
 from coroctl.setup.answers import SECTION, Refused, insist, insist_guarded, option_of, priorities
 from coroctl.setup.hosts import checks, network, packages, postgresql, taken_address, undo
 from coroctl.setup.hosts.ports import TITLE as PORT_TRIAL
@@ -103,8 +104,10 @@ def plan_of(args: Options, recipe: Recipe | None, hosts: Sequence[Facts]) -> Pla
     open_ports = _ports(recipe, servers, members[0], virtual)
     ports = args.ihttpd_port or open_ports[:IHTTPD_PORTS]
     insist(() if args.force else checks.of_ports(servers, ports, open_ports))
-    conf = _conf(args, recipe, nodes, keys, devices, ports, second_link=second_link)
-    now = Situation(read_cluster(Document.parse(conf.encode())), next(iter(nodes)), recipe=recipe, forced=args.force)
+    shared_disk = any(found.has_shared_disk for found in members)
+    conf = _conf(args, recipe, nodes, keys, devices, ports, second_link=second_link, shared_disk=shared_disk)
+    document = Document.parse(conf.encode())
+    now = Situation(read_cluster(document), next(iter(nodes)), recipe=recipe, forced=args.force)
     insist(_problems(now, nodes, members, forced=args.force))
     placed = (ip for ip in virtual_ips.usable(keys.get("cloud_ip")) if ip.ip in new_ips)
     insist(text for ip in placed for text in taken_address.problems(servers, devices, ip, forced=args.force))
@@ -126,6 +129,7 @@ def plan_of(args: Options, recipe: Recipe | None, hosts: Sequence[Facts]) -> Pla
         conf,
         (
             *summary(now, devices, wanted, members[0]),
+            *timing.described(document, shared_disk=shared_disk),
             *(takeover.summary(now) if takeover else ()),
             *network.warnings(nodes),
             *link_lines,
@@ -184,6 +188,7 @@ def _conf(
     ports: list[int],
     *,
     second_link: Sequence[str],
+    shared_disk: bool,
 ) -> str:
     name = re.split(r"[^A-Za-z0-9]", recipe.name if recipe else keys.get("service", ""))[0][:15] or "cluster"
     sections = (
@@ -199,6 +204,7 @@ def _conf(
     document = Document.parse(_BASE.format(name=name, nodes="".join(sections)).encode())
     prios = priorities(read_cluster(document), dict(args.prio))
     document = with_section(document, {**(recipe.keys if recipe else {}), **keys}, prios, ports)
+    document = with_fitting_timing(document, shared_disk=shared_disk)
     document = with_devices(document, {place: one for place, one in enumerate(devices) if one != devices[0]})
     if not read_cluster(document).listener.replica_position:  # With it, the recipe says which hosts have a copy.
         document = with_replication(document)

@@ -136,7 +136,9 @@ def test_a_host_that_may_be_in_use_is_refused_even_with_force(init, answers, rea
 def test_a_disk_may_be_mounted_on_one_host_only(init):
     unit = "Id=srv.mount\nLoadState=loaded\nWhat=/dev/sdb\nWhere=/srv\nType=ext4\nActiveState="
     on, off = ({"systemctl show": unit + state} for state in ("active", "inactive"))
-    assert "on a block device" in init("--service", "srv.mount", common=off, a=on, code=0)
+    plan = init("--service", "srv.mount", common=off, a=on, code=0)
+    assert "on a block device" in plan
+    assert "With lease_ms 5000, the master rides out a network pause of 3.4 s." in plan
     assert "srv.mount is mounted on a and c" in init("--service", "srv.mount", common=on, b=off)
 
 

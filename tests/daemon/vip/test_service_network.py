@@ -92,6 +92,11 @@ async def test_a_node_is_cut_off_only_on_the_word_of_one_that_it_hears():
         assert (posted.empty(), watch.unwatched) == (True, DEVICE)
 
         peers.attachments[2] = (told,)
+        peers.watched = peers.watched._replace(grace_ms=60_000)
+        await peers.rounds(30)
+        assert (posted.get_nowait(), posted.empty(), watch.cut_off) == (HostsSilent(False), True, "")
+        peers.watched = peers.watched._replace(grace_ms=0)
+        assert await posted.get() == HostsSilent(True)
         assert (await posted.get(), watch.cut_off) == (ServiceNetwork(True), DEVICE)
         for enabled in (False, True):
             peers.watched = peers.watched._replace(enabled=enabled)

@@ -57,7 +57,7 @@ def test_the_client_depends_on_the_firewall_and_the_router(make_lab: MakeLab) ->
 
 
 def test_the_client_reaches_a_database_on_two_hosts_with_a_witness(make_lab: MakeLab) -> None:
-    lab = make_lab(Wanted(listener=True, ordinary=True, witness=True, service="postgresql"))
+    lab = make_lab(Wanted(listener=True, ordinary=True, witness=True, service="postgresql", lease_ms=2000))
     assert open_ports(lab, "witness") == CLUSTER_PORTS
     query = ("psql", "-Atc", "SELECT node()", f"postgresql://lab:lab@{lab.plan.cloud_ip}/lab?connect_timeout=2")
     lab.until(lambda: lab.ask("client", *query).stdout == "node1\n", 120, "the database to answer")

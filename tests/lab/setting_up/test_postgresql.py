@@ -39,7 +39,7 @@ def set_up(lab: BareHosts) -> None:
     lab.shell(_DATABASE, "node1")
     lab.shell(_ALLOW, "node1", "node2")
     _, *words = page.command("postgresql", "coroctl init --hosts").replace("10.0.0.100", lab.plan.cloud_ip).split()
-    lab.succeed(*words, "--single-copy-after-s", "20", "--lease-ms", "3000", "--package", str(lab.package()), "--yes")
+    lab.succeed(*words, "--single-copy-after-s", "20", "--package", str(lab.package()), "--yes")
     # The client takes psql from there.
     run(["cp", "-a", str(installation.unpacked("postgresql")), str(disk.packages(lab.plan))], timeout_s=STEP_S)
 

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.conf.lease_length import network_grace_ms
 from coroctl.decision import events
 from coroctl.decision.service_network import PING_SILENCE_US, ROUNDS, round_us, works_without
+from coroctl.decision.settings import MS
 
 if TYPE_CHECKING:
     from coroctl.analysis.forecast.values import Question
@@ -28,6 +30,9 @@ def noticed(snapshot: Snapshot, question: Question, settings: Settings, node: No
     lost = losing(snapshot, question)
     away = {*lost, *question.gone}
     left = [one for other in snapshot.nodes if other.nodeid not in away for one in other.attachments]
+    grace_us = network_grace_ms(settings.lease_us // MS) * MS
     if works_without(away, (one for one in left if one.virtual_ip == lost[node.nodeid])):
-        return (ROUNDS + 1) * round_us(settings.heartbeat_us), events.ServiceNetwork(cut_off=True)
-    return (PING_SILENCE_US, events.Uplink(carrier=True, ping=False)) if node.attachments[0].has_ping_target else None
+        return (ROUNDS + 1) * round_us(settings.heartbeat_us) + grace_us, events.ServiceNetwork(cut_off=True)
+    if node.attachments[0].has_ping_target:
+        return PING_SILENCE_US + grace_us, events.Uplink(carrier=True, ping=False)
+    return None

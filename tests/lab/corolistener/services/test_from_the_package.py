@@ -44,7 +44,7 @@ def without_corolistener(text: str) -> str:
 
 
 def initialise(lab: Lab, service: Service) -> None:
-    """Type install.md's command with this cluster's values and its fencing, and then the commands that it prints."""
+    """Type install.md's command with this cluster's values and a short lease, and then the commands that it prints."""
     command = documented(*INIT)
     values = {
         "virtual-ip": lab.plan.cloud_ip,
@@ -55,7 +55,7 @@ def initialise(lab: Lab, service: Service) -> None:
     for option, value in values.items():
         command, found = re.subn(rf"--{option} \S+", f"--{option} {shlex.quote(str(value))}", command)
         assert found == 1
-    printed = run(lab, f"{command} --fencing agent --yes")
+    printed = run(lab, f"{command} --fencing agent --lease-ms 2000 --yes")
     print(printed)
     assert service.mount_unit in printed
     run(lab, printed_steps(printed))

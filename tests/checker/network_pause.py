@@ -1,0 +1,58 @@
+"""Pauses a lab's network while a client has a session open, and finds out whether the session survives."""
+
+from __future__ import annotations
+
+import select
+import subprocess
+from contextlib import suppress
+from threading import Event
+from typing import TYPE_CHECKING
+
+from coroctl.errors import LabError
+from coroctl.lab.host import network
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from tests.lab.lab import Lab
+
+AFTERMATH_S = 10
+"""A pause can end the primary this long after the network is back, for example when corosync's consensus times out."""
+_ANSWER_S = 60
+_COMMIT = "SELECT pg_backend_pid() FROM pg_current_xact_id(), pg_logical_emit_message(true, 'pause', '');\n"
+"""It writes WAL, so only a primary answers, and only together with its synchronous standby."""
+
+
+def session_survives(lab: Lab, command: Sequence[str], names: Sequence[str], seconds: float) -> bool:
+    """Drop all frames of each of these nodes for at least that long, while the session of `command` tries to commit.
+
+    Return True if that commit succeeds, and another one some time later. The nodes keep their carrier.
+    """
+    groups = tuple(lab.plan.ports(lab.plan.node(name)) for name in names)
+    cuts = network.ruleset(lab.plan.table, network.Faults(isolated_in=groups, isolated_out=groups))
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as session:
+        try:
+            _send(session)
+            if not (backend := _answer(session)):
+                raise LabError("the session cannot commit before the pause")
+            subprocess.run(["nft", "-f", "-"], input=cuts, text=True, check=True)
+            _send(session)
+            Event().wait(seconds)
+            lab.heal()
+            if _answer(session) != backend:
+                return False
+            Event().wait(AFTERMATH_S)
+            _send(session)
+            return _answer(session) == backend
+        finally:
+            session.kill()
+
+
+def _send(session: subprocess.Popen[bytes]) -> None:
+    with suppress(BrokenPipeError):  # psql has ended, and `_answer` finds that.
+        session.stdin.write(_COMMIT.encode())
+
+
+def _answer(session: subprocess.Popen[bytes]) -> bytes:
+    """Return the next line; nothing if the session has ended or hangs."""
+    return session.stdout.readline() if select.select([session.stdout], [], [], _ANSWER_S)[0] else b""
