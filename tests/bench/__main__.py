@@ -13,7 +13,7 @@ PARTS = {
     "contenders": "downtime after a power failure, and spurious failovers, beside keepalived and Patroni",
     "faults": "downtime in five faults beside keepalived, with HAProxy and with a service that only the master runs",
     "moving": "downtime of a move from keepalived, and of the way back",
-    "database": "time without commits in four faults of a busy database on disk, beside Patroni",
+    "database": "a busy database on disk, beside Patroni: the tolerated network pause, and downtime in four faults",
     "console": "commands and console on a lab of 16 nodes",
     "console_release": "first frame, keys, idle CPU and bytes of the console, beside those of an earlier commit",
     "nodes": "the console with 64 simulated nodes",

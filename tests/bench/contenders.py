@@ -61,7 +61,7 @@ PAIRS = (
     Pair("HAProxy, both tuned: `lease_ms` 200, the shortest", set_ups.HAPROXY_TUNED, set_ups.KEEPALIVED_TUNED, 1.25),
     Pair("The lab's page, defaults", set_ups.PAGE, set_ups.KEEPALIVED, 0.55),
     Pair(f"The page with `service_kill_ms` {set_ups.SHORT_KILL_MS}", set_ups.PAGE_SHORT_KILL, set_ups.KEEPALIVED, 0.55),
-    Pair("PostgreSQL commits again", set_ups.POSTGRESQL, set_ups.PATRONI, 0.2),
+    Pair("PostgreSQL commits again", set_ups.POSTGRESQL, set_ups.PATRONI, 0.4),
 )
 
 

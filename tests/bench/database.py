@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.errors import LabError
 from coroctl.lab.host import processes
 from coroctl.lab.host.run import run, until
-from tests.bench import busy_database, contenders, set_ups
+from tests.bench import busy_database, contenders, longest_pause, set_ups
 from tests.bench.busy_database import WAIT_S
 from tests.checker.application import COMMITS, DIRECT, Application
 from tests.lab.corolistener.replicated import backups
@@ -33,10 +33,15 @@ if TYPE_CHECKING:
     from tests.bench.set_ups import Contender
     from tests.lab.lab import Lab
 
-HEAD = ("Time without commits", "coroctl", "Patroni", "Ratio", "Target", "Lost rows", "Copied in full")
+HEAD = ("Measurement", "coroctl", "Patroni", "Ratio", "Target", "Lost rows", "Copied in full")
+PAUSE = "longest network pause without a lost session"
 WAL_MB = 2048
 RATE = 10
 """Transactions a second of each client."""
+_PAUSE_AIM_S = 3
+_BEYOND_PAUSE_S = 4
+"""A power cut may cost this much more than the tolerated pause."""
+_MISSED = " (**missed**)"
 _DISK = "/var/tmp"
 _ROOM_PER_WAL = 16
 _CALM_S, _PERIOD_S = 2, 5
@@ -74,6 +79,15 @@ class Round:
     downtime_s: float | None = None
     lost: int | None = None
     copied: str | None = None
+
+
+class Results(NamedTuple):
+    rounds: list[Round]
+    pause_s: float | None
+    """The longest network pause that was survived; None if it was not measured."""
+
+    def of(self, fault: Fault) -> list[Round]:
+        return [played for played in self.rounds if played.fault is fault]
 
 
 def _configure_ours(lab: Lab, wal_mb: int) -> None:
@@ -149,8 +163,9 @@ SIDES = (
 )
 SWITCHOVER = Fault("switchover", lambda lab, old, side: side.switch_over(lab, old))
 HANG = Fault("primary hangs", lambda lab, old, _: processes.send(_server(lab, old), signal.SIGSTOP))
+POWER_CUT = Fault("power cut", lambda lab, old, _: lab.kill(old), 0.4)
 FAULTS = (
-    Fault("power cut", lambda lab, old, _: lab.kill(old), 0.25),
+    POWER_CUT,
     SWITCHOVER,
     Fault("primary crashes", lambda lab, old, _: processes.send(_server(lab, old), signal.SIGKILL)),
     HANG,
@@ -172,6 +187,9 @@ class Bench:
         with contenders.probing(one) as answers:
             busy_database.create_table(one.lab, contenders.wait_server(answers, ""), wal_mb)
         stack.enter_context(self._application)
+
+    def longest_pause_s(self, rounds: int) -> float:
+        return longest_pause.measured(self._running, rounds)
 
     def play(self, one: Round) -> None:
         """Fill in the results, and print each at once."""
@@ -243,13 +261,17 @@ def _bring_up_on_disk(stack: ExitStack, side: Side) -> Running:
 
 
 def table(rounds: int = 1, wal_mb: int = WAL_MB, only: str = "") -> list[tuple[str, ...]]:
-    faults = [fault for fault in FAULTS if any(word in fault.name for word in only.lower().split(","))]
-    if not faults:
-        raise LabError(f"no row contains {only!r}: {'; '.join(fault.name for fault in FAULTS)}")
+    words = only.lower().split(",")
+    faults = [fault for fault in FAULTS if any(word in fault.name for word in words)]
+    with_pause = any(word in PAUSE for word in words)
+    if not faults and not with_pause:
+        raise LabError(f"no row contains {only!r}: {'; '.join((PAUSE, *(fault.name for fault in FAULTS)))}")
     _check_disk(_ROOM_PER_WAL * wal_mb + 4096)
-    sides = [measure(side, faults, rounds, wal_mb) for side in SIDES]
-    rows = [row(fault, *([one for one in side if one.fault is fault] for side in sides)) for fault in faults]
-    if why := failure(*sides):
+    ours, theirs = (measure(side, faults, rounds, wal_mb, with_pause=with_pause) for side in SIDES)
+    rows = [pause_row(ours.pause_s, theirs.pause_s)] if with_pause else []
+    rows += [row(fault, ours.of(fault), theirs.of(fault), tolerated_s=ours.pause_s) for fault in faults]
+    lacks_pause = with_pause and None in (ours.pause_s, theirs.pause_s)
+    if why := failure(ours.rounds, theirs.rounds) or ("a pause was not measured" if lacks_pause else ""):
         raise LabError("\n".join((why, *(f"| {' | '.join(one)} |" for one in (HEAD, *rows)))))
     return rows
 
@@ -265,9 +287,10 @@ def _check_disk(needed_mb: int) -> None:
         raise LabError(f"{_DISK} must be on a disk with {needed_mb} MB free")
 
 
-def measure(side: Side, faults: list[Fault], rounds: int, wal_mb: int) -> list[Round]:
+def measure(side: Side, faults: list[Fault], rounds: int, wal_mb: int, *, with_pause: bool) -> Results:
     planned = [Round(fault, _CALM_S + _PERIOD_S * number / rounds) for number in range(rounds) for fault in faults]
     bench = None
+    pause_s = None
     with ExitStack() as stack:
         for one in planned:
             try:
@@ -277,14 +300,31 @@ def measure(side: Side, faults: list[Fault], rounds: int, wal_mb: int) -> list[R
                 contenders.say(f"{side.name}: {one.fault.name}: FAILED: {error}")
                 stack.close()
                 bench = None
-    return planned
+        if with_pause:
+            try:
+                pause_s = (bench or Bench(stack, side, wal_mb)).longest_pause_s(rounds)
+            except LabError as error:
+                contenders.say(f"{side.name}: network pause: FAILED: {error}")
+    return Results(planned, pause_s)
 
 
-def row(fault: Fault, *sides: list[Round]) -> tuple[str, ...]:
-    """The last two cells have coroctl's results, and then Patroni's."""
+def pause_row(ours_s: float | None, theirs_s: float | None) -> tuple[str, ...]:
+    cells = (
+        _cell([pause_s], "{:.1f} s or more" if pause_s == longest_pause.LENGTHS_S[-1] else "{:.1f} s")
+        for pause_s in (ours_s, theirs_s)
+    )
+    is_missed = ours_s is not None and ours_s < _PAUSE_AIM_S
+    return (PAUSE, *cells, "", f"≥ {_PAUSE_AIM_S} s" + (_MISSED if is_missed else ""), "", "")
+
+
+def row(fault: Fault, *sides: list[Round], tolerated_s: float | None = None) -> tuple[str, ...]:
+    """The last two cells have coroctl's results, and then Patroni's. `tolerated_s` is coroctl's longest pause."""
     ours, theirs = ([one.downtime_s for one in side] for side in sides)
     ratio = None if None in (*ours, *theirs) else round(median(ours) / median(theirs), 2)
-    target = f"≤ {fault.aim:.2f}" + (" (**missed**)" if ratio and ratio > fault.aim else "")
+    target = f"≤ {fault.aim:.2f}" + (_MISSED if ratio and ratio > fault.aim else "")
+    if fault is POWER_CUT and tolerated_s is not None and None not in ours:
+        limit_s = tolerated_s + _BEYOND_PAUSE_S
+        target += f", and ≤ {limit_s:.1f} s" + (_MISSED if median(ours) > limit_s else "")
     lost = "; ".join(_cell([one.lost for one in side]) for side in sides)
     copied = "; ".join(_cell([one.copied for one in side]) for side in sides)
     return (

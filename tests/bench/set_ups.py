@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.conf.lease_length import DATA_LEASE_MS
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from coroctl.recipes.recipe import filled
@@ -136,7 +137,13 @@ KEEPALIVED, KEEPALIVED_TUNED = keepalived(1), keepalived(0.1)
 HAPROXY, HAPROXY_TUNED = coroctl("haproxy"), coroctl("haproxy", 200)
 PAGE = coroctl("page")
 PAGE_SHORT_KILL = PAGE._replace(name=f"{PAGE.name}, service_kill_ms {SHORT_KILL_MS}", set_up=_shorten_kill)
-POSTGRESQL = coroctl("postgresql-replicated")._replace(is_whole=_wait_master_and_replicas, sql=True)
+POSTGRESQL = Contender(
+    f"coroctl, postgresql-replicated, lease_ms {DATA_LEASE_MS}",
+    Wanted(listener=True, service="postgresql-replicated"),  # The lab chooses the timing as init does.
+    _wait_master_and_replicas,
+    beat=PAGE.beat,
+    sql=True,
+)
 PATRONI = Contender(
     f"Patroni, ttl {PATRONI_TTL_S}",
     Wanted(listener=True, service="patroni"),

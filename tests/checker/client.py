@@ -85,9 +85,9 @@ class Client:
             *command,
         ]
 
-    def session(self) -> list[str]:
-        """Return the command of an SQL session. It prints bare values, and ends at the first error."""
-        address = self._plan.cloud_ip
+    def session(self, address: str = "") -> list[str]:
+        """Return the command of an SQL session, by default at the virtual IP. It ends at the first error."""
+        address = address or self._plan.cloud_ip
         if self._plan.service is MARIADB:
             login = (
                 f"--host={address}",
