@@ -6,8 +6,11 @@ import os
 import shutil
 import signal
 import socket
+import struct
 import tempfile
+import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -17,16 +20,15 @@ from coroctl.lab.host import processes
 from coroctl.lab.host.run import until
 from coroctl.recipes import postgresql_replicated
 from coroctl.recipes.postgresql import server, timelines, wal
-from coroctl.recipes.postgresql.health import lasting_restarts
-from coroctl.recipes.postgresql.instance import Instance
-from coroctl.recipes.postgresql.promotion import restart_reasons
+from coroctl.recipes.postgresql.promotion import units
 from coroctl.recipes.postgresql_replicated import RECIPE
-from tests.postgresql.nodes import PROGRAMS, WAIT_S, Node
+from tests.postgresql.nodes import PROGRAMS, USER, WAIT_S, Node
 from tests.postgresql.test_failover import FILL
 from tests.safety import must_hold
 
 pytestmark = pytest.mark.thorough
 slow = pytest.mark.slow
+PARALLEL = "SELECT set_config(name, 'on', false) FROM pg_settings WHERE name ~ 'force_parallel|debug_parallel'"
 
 
 def pid(node: Node) -> int:
@@ -62,22 +64,39 @@ def single(fresh) -> Node:
 
 def test_the_daemon_and_the_recipe_use_the_same_names():
     assert server_handover.PROMOTABLE == server.PROMOTABLE
-    assert RECIPE.units == lasting_restarts.UNITS == (server_handover.SERVICE, server_handover.STANDBY)
+    assert RECIPE.units == (units.SERVICE, units.STANDBY) == (server_handover.SERVICE, server_handover.STANDBY)
 
 
-def test_set_ups_with_which_every_promotion_restarts_are_foreseen(tmp_path):
-    instance = Instance(Path(), Path(), Path(), 0, environment=tmp_path / "env")
-    instance.environment.write_text('COROLISTENER_REPLICA_ADDRESSES="192.0.2.1 192.0.2.2"')
-    own_lines = ("LimitCORE=7\nPrivateTmp=yes", "ProtectHome=no\nMemoryMax=1G")
-    for unit, lines in zip(RECIPE.units, own_lines, strict=True):
-        shutil.copy(Path(postgresql_replicated.__file__).with_name(unit), tmp_path)
-        (tmp_path / f"{unit}.d").mkdir()
-        (tmp_path / f"{unit}.d/own.conf").write_text(f"[Service]\nNice=1\n{lines}\n")
-    assert list(lasting_restarts.find(instance, "127.0.0.1, 192.0.2.2, 192.0.2.200", tmp_path)) == [
-        "a standby cannot bind 192.0.2.200 in listen_addresses",
-        "the two units differ in LimitCORE=",
-        "a unit has PrivateTmp=",
-    ]
+def save_drop_in(root: Path, place: str, unit: str, lines: str) -> None:
+    folder = root / place / "systemd/system" / f"{unit}.d"
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "own.conf").write_text(f"[Unit]\nDescription={unit}\n[Service]\n{lines}\n")
+
+
+@pytest.mark.parametrize(
+    ("for_service", "for_standby", "is_pending"),
+    [
+        ("", "", True),
+        ("LimitCORE=7\n# a comment\nExecCondition=+/bin/true", "LimitCORE=7", True),
+        ("LimitCORE=7", "", False),
+        ("LimitCORE=7\nNoNewPrivileges=yes", "LimitCORE=7", False),
+        ("LimitCORE=7\nLimitCORE=8", "LimitCORE=8\nLimitCORE=7", False),
+        ("ExecStart=\nExecStart=prlimit --core=7 coroctl postgresql primary", "ExecStart=", False),
+        ("EnvironmentFile=/etc/default/%N", "EnvironmentFile=/etc/default/%N", False),
+    ],
+)
+def test_only_a_change_that_was_saved_for_both_units_may_wait(tmp_path, for_service, for_standby, is_pending):
+    of_standby = {"resource limits": "0"}
+    of_service = {"resource limits": "7"}
+    assert "resource limits" in units.obstacle(of_standby, of_service, tmp_path)
+    save_drop_in(tmp_path, "run", units.SERVICE, for_service)
+    save_drop_in(tmp_path, "etc", units.STANDBY, for_standby)
+    for unit in RECIPE.units:
+        shutil.copy(Path(postgresql_replicated.__file__).with_name(unit), tmp_path / "etc/systemd/system")
+    assert (units.obstacle(of_standby, of_service, tmp_path) == "") is is_pending
+    assert units.obstacle(of_standby, of_standby, tmp_path) == ""
+    for name, value in (("namespaces", "mnt:[1]"), ("the variable CREDENTIALS_DIRECTORY", f"/run/{units.STANDBY}")):
+        assert name in units.obstacle({name: value}, {name: "another"}, tmp_path)
 
 
 def test_a_reader_ends_and_an_early_client_gets_a_synchronous_primary(pair):
@@ -86,9 +105,8 @@ def test_a_reader_ends_and_an_early_client_gets_a_synchronous_primary(pair):
     before = pid(new)
     new.configure("max_standby_streaming_delay = -1", "max_standby_archive_delay = -1")
     new.sql("SELECT pg_reload_conf()")
-    parallel = "SELECT set_config(name, 'on', false) FROM pg_settings WHERE name ~ 'force_parallel|debug_parallel'"
     with ThreadPoolExecutor() as pool:
-        reader = pool.submit(new.sql, f"{parallel}; SELECT pg_sleep(600) FROM numbers")  # noqa: S608
+        reader = pool.submit(new.sql, f"{PARALLEL}; SELECT pg_sleep(600) FROM numbers")  # noqa: S608
         wait_sessions(new, "wait_event = 'PgSleep' AND backend_type = 'parallel worker'")
         old.sql("LOCK numbers; INSERT INTO numbers VALUES (2)")
         wait_sessions(new, "backend_type = 'startup' AND wait_event_type = 'Lock'")
@@ -105,6 +123,57 @@ def test_a_reader_ends_and_an_early_client_gets_a_synchronous_primary(pair):
     assert pid(new) == before
     os.kill(before, signal.SIGQUIT)
     assert new.unit.wait(WAIT_S) == 1
+
+
+@slow
+def test_parallel_readers_that_reconnect_do_not_force_a_restart(single):
+    single.configure("max_connections = 30", "max_worker_processes = 16")
+    single.sql("ALTER SYSTEM SET max_parallel_workers = 16")
+    with (single.folder / "pg_hba.conf").open("a") as rules:
+        rules.write("host all all 127.0.0.0/8 trust\n")
+    before = stand_by(single)
+    is_promoted = threading.Event()
+    login = f"user\0{USER}\0database\0postgres\0\0".encode()
+    query = f"{PARALLEL}; SELECT pg_sleep(600) WHERE pg_is_in_recovery()\0".encode()
+    request = struct.pack("!ihh", len(login) + 8, 3, 0) + login + struct.pack("!ci", b"Q", len(query) + 4) + query
+
+    def keep_reading():
+        """Unlike psql, this client has its next query waiting by the time that the postmaster resumes."""
+        while not is_promoted.is_set():
+            with suppress(ConnectionError), socket.create_connection((single.address, single.instance.port)) as client:
+                client.sendall(request + struct.pack("!ci", b"X", 4))
+                while (answer := client.recv(4096)) and b"FATAL" not in answer:
+                    pass
+
+    workers = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND backend_type = 'parallel worker'"
+    with ThreadPoolExecutor(6) as pool:
+        readers = [pool.submit(keep_reading) for _ in range(6)]
+        try:
+            until(lambda: single.sql(workers) == "6", WAIT_S, "six parallel queries", every_s=0.1)
+            single.promote(2)
+        finally:
+            is_promoted.set()
+    assert [finished.exception() for finished in readers] == [None] * 6
+    assert pid(single) == before
+    assert single.sql("SHOW pre_auth_delay") == "0"
+
+
+@slow
+def test_a_session_that_does_not_end_leads_to_a_restart_without_a_login_delay(single):
+    before = stand_by(single)
+    with ThreadPoolExecutor() as pool:
+        pool.submit(single.sql, "SELECT pg_sleep(600)")
+        wait_sessions(single, "wait_event = 'PgSleep'")
+        session = int(single.sql("SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))
+        os.kill(session, signal.SIGSTOP)
+        single.learn(single, 2)
+        single.unit.terminate()
+        until((single.instance.runtime / "handed-over.json").exists, WAIT_S, "the standby service to give up")
+        os.kill(session, signal.SIGCONT)
+        single.promote(2)
+    assert "a session on the standby has not ended" in single.log()
+    assert pid(single) != before
+    assert single.sql("SHOW pre_auth_delay") == "0"
 
 
 @slow
@@ -164,11 +233,20 @@ def test_the_standby_service_ends_a_server_that_no_service_has_taken(single):
 
 
 @slow
-def test_a_server_that_differs_from_a_new_one_is_restarted(single):
-    def override_names():
-        for statement in ("SET synchronous_standby_names = ''", "RESET synchronous_standby_names"):
-            single.sql("SELECT pg_reload_conf()")
-            single.sql(f"ALTER SYSTEM {statement}")
+def test_a_server_that_could_not_be_a_safe_primary_is_restarted(single):
+    def override(name, value):
+        single.sql(f"ALTER SYSTEM SET {name} = '{value}'")
+        single.sql("SELECT pg_reload_conf()")
+        until(lambda: single.sql(f"SHOW {name}") == value, WAIT_S, "the reload")
+
+    def mistype_beside_overrides():
+        override("synchronous_standby_names", "ANY 1 (coroctl_2, coroctl_3)")
+        override("fsync", "off")
+        mistype()
+
+    def give_the_service_a_variable():
+        hand_over(single, term)
+        (single.folder / "environment").write_text("TZ = 'UTC'\n")
 
     def mistype():
         text = single.instance.config_file.read_text()
@@ -176,9 +254,8 @@ def test_a_server_that_differs_from_a_new_one_is_restarted(single):
         hand_over(single, term)
         single.instance.config_file.write_text(text)
 
-    def lower_a_limit():
-        single.configure("max_connections = 9")
-        stand_by(single)
+    def save_an_address():
+        single.configure(f"listen_addresses = '{single.address}, 127.0.38.200'")
 
     def resume_by_hand():
         hand_over(single, term)
@@ -190,12 +267,11 @@ def test_a_server_that_differs_from_a_new_one_is_restarted(single):
         wal.history_file(single.instance, number + 1).write_text(f"{history}{number}\t1/0\tunknown\n")
 
     changes = {
-        "ALTER SYSTEM has set synchronous_standby_names": override_names,
-        "ALTER SYSTEM has set fsync": lambda: single.sql("ALTER SYSTEM SET fsync = off"),
+        "ALTER SYSTEM has emptied synchronous_standby_names": lambda: override("synchronous_standby_names", ""),
         "has not reloaded": mistype,
-        "a restart is pending for shared_buffers": lambda: single.configure("shared_buffers = 5MB"),
-        "a restart is pending for max_connections": lower_a_limit,
-        "the variable TZ": lambda: (single.folder / "environment").write_text("TZ = 'UTC'\n"),
+        "has not reloaded its": mistype_beside_overrides,
+        "does not listen on 127.0.38.200": save_an_address,
+        "the variable TZ": give_the_service_a_variable,
         "was resumed": resume_by_hand,
         "is heading for timeline": learn_of_a_timeline,
     }
@@ -204,28 +280,47 @@ def test_a_server_that_differs_from_a_new_one_is_restarted(single):
         change()
         single.promote(term)
         assert why in single.log().partition(f"starting a new server for term {term}: ")[2].partition("\n")[0]
-    assert single.sql("SHOW max_connections") == "9"
 
 
 @slow
-@pytest.mark.parametrize("mistake", ["shared_preload_libraries = absent", "unix_socket_directories = '/missing'"])
+def test_saved_settings_restart_neither_the_promoted_standby_nor_the_other(nodes):
+    old, new, other = nodes
+    before = [pid(new), pid(other)]
+    for node in (new, other):
+        node.configure("shared_buffers = 7TB")  # No server would start with this.
+        (node.folder / "environment").write_text("TZ = 'UTC'\n")
+    for override in ("fsync = off", "synchronous_standby_names = '*'", "wal_log_hints = off"):
+        new.sql(f"ALTER SYSTEM SET {override}")
+    old.crash()
+    for node in (new, other):
+        node.position(2)  # This reloads the server.
+    new.promote(2)
+    other.wait_following(new, 2)
+    new.insert(2)
+    new.must_have(1, 2)
+    assert [pid(new), pid(other)] == before
+    assert new.sql("SHOW fsync; SHOW synchronous_standby_names") == "on\nANY 1 (coroctl_1, coroctl_3)"
+
+
+@slow
+@pytest.mark.parametrize("mistake", ["work_mem = invalid", "unix_socket_directories = '/missing'"])
 def test_the_running_server_is_kept_if_a_new_one_would_not_start(single, mistake):
     before = stand_by(single)
-    single.configure(mistake)
+    single.configure(mistake, f"listen_addresses = '{single.address}, 127.0.38.200'")
     single.promote(2)
     assert pid(single) == before
 
 
 @slow
-def test_a_minor_upgrade_is_a_reason_for_a_restart(single):
+def test_a_replaced_program_is_no_reason_for_a_restart(single):
     with tempfile.TemporaryDirectory() as folder:
         programs = Path(shutil.copytree(PROGRAMS, folder, copy_function=os.symlink, dirs_exist_ok=True))
         single.settings.write_text(single.instance._replace(programs=programs).as_json())
-        stand_by(single)
+        before = stand_by(single)
         (programs / "postgres").unlink()
         shutil.copy(PROGRAMS / "postgres", programs)
-        upgraded = single.instance._replace(programs=programs)
-        assert "was upgraded" in restart_reasons.of_the_server(upgraded, restart_reasons.ask(single.instance))
+        single.promote(2)
+        assert pid(single) == before
 
 
 @slow

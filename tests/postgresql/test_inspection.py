@@ -48,8 +48,9 @@ def test_files_that_would_not_start_are_found_without_a_reload(pair):
     harmless = with_line(standby, "postgresql.conf", "shared_preload_libraries = pg_stat_statements")
     assert harmless == {
         "settings-differ": "shared_preload_libraries",
-        "needs-restart": "a restart is pending for shared_preload_libraries",
+        "needs-restart": "shared_preload_libraries",
     }
+    assert with_line(master, "postgresql.conf", "huge_pages = on") == {"needs-restart": "huge_pages"}
     assert with_line(master, "pg_hba.conf", "hostssl all all ::1/128 md5") == {}
     (standby.folder / "pg_hba.conf").chmod(0)
     assert "cannot read" in standby.findings()["would-not-start"]
@@ -90,6 +91,37 @@ def test_what_differs_from_the_master_is_named(pair):
     }
     standby.configure("max_prepared_transactions = 10")
     assert standby.findings() == {}
+
+
+@slow
+def test_a_limit_is_pending_where_a_restart_would_change_it(pair):
+    def pending():
+        return [node.findings().get("needs-restart") for node in pair]
+
+    def restart_standby(node, master, term):
+        node.start("standby")
+        node.wait_following(master, term)
+
+    first, second = pair
+    for node in pair:
+        node.configure("max_connections = 9")
+    assert pending() == ["max_connections", None]
+    restart_standby(second, first, 1)
+    first.stop()
+    second.promote(2)
+    first.wait_following(second, 2)
+    assert second.sql("SHOW max_connections") == "10"  # The borrowed limit has not forced a restart.
+    assert pending() == [None, "max_connections"]
+    second.promote(2)
+    first.wait_following(second, 2)
+    assert pending() == ["max_connections", None]
+    restart_standby(first, second, 2)
+    assert [node.sql("SHOW max_connections") for node in pair] == ["9", "9"]
+    assert pending() == [None, None]
+    for node in pair:
+        node.instance.config_file.write_text(node.instance.config_file.read_text().replace("shared_buffers = 4MB", ""))
+        node.configure("max_connections = 11")
+    assert pending() == ["max_connections, shared_buffers"] * 2
 
 
 @slow

@@ -39,9 +39,9 @@ ROWS = (
         "change that; to accept the consequence, coroctl check --ignore database.unsupported", takeover=UNAFFECTED),
     row("database.settings-differ", DEGRADED, "database settings differ from the master's[: {detail}]",
         "make them the same on all nodes: configuration files and ALTER SYSTEM are not replicated", takeover=DOUBTFUL),
-    row("database.needs-restart", MINOR, "its promotion would be slow[: {detail}]",
-        "restart the standby service there, such as coroctl-postgresql-standby, one node at a time;"
-        " if the alarm stays, see coroctl help recipe-files", takeover=UNAFFECTED),
+    row("database.needs-restart", MINOR, "settings wait for a restart[: {detail}]",
+        "restart one node at a time, the master last: systemctl restart coroctl-postgresql-standby on a standby,"
+        " or coroctl-postgresql on the master; a switchover does not apply them", takeover=UNAFFECTED),
     row("database.replay-lags", MINOR, "its queries see old data[: {detail}]",
         "look for a long query or a slow disk there; no commit is at risk, but a failover takes longer",
         takeover=UNAFFECTED),

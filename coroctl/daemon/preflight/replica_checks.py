@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
 
-SLOW_START = ("NEEDS_RESTART", "REPLAY_LAGS")
+SLOW_START = ("REPLAY_LAGS",)
 """With these findings, earlier switchovers do not tell how long a promotion takes."""
 
 
@@ -55,7 +55,7 @@ def findings(subject: Subject) -> Iterator[Check]:
     if loses is None or gains is None or gains == loses:
         return
     for name, node, failures, doubts in (
-        ("database", gains, ("WOULD_NOT_START", "WOULD_LOCK_OUT"), (*SLOW_START, "SETTINGS_DIFFER")),
+        ("database", gains, ("WOULD_NOT_START", "WOULD_LOCK_OUT"), (*SLOW_START, "NEEDS_RESTART", "SETTINGS_DIFFER")),
         ("archive", loses, ("ARCHIVE_BACKLOG",), ("ARCHIVE_STALLED",)),
         ("rejoin", loses, (), ("WOULD_NOT_START", "WOULD_NOT_REJOIN")),
     ):

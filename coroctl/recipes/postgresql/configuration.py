@@ -40,6 +40,7 @@ REQUIRED = {
     "recovery_target_timeline": "latest",
 }
 OF_THE_ROLE = ("hot_standby", "synchronous_standby_names", "primary_conninfo")
+ENFORCED = frozenset({*REQUIRED, *OF_THE_ROLE})
 ARCHIVE_PAUSE = "archive-pause.conf"
 _ADJUSTED = f"adjusted/{ARCHIVE_PAUSE}"
 """Every release leaves files of this name out when it compares the nodes' settings."""
@@ -125,8 +126,10 @@ def write_for_standby(instance: Instance) -> None:
     _write(instance, {"synchronous_standby_names": NOBODY})
 
 
-def write_for_primary(instance: Instance, cluster: Cluster) -> None:
-    _write(instance, {"synchronous_standby_names": standby_names(cluster)})
+def write_for_primary(instance: Instance, cluster: Cluster, *, login_delay_s: int = 0) -> None:
+    """Write the primary's settings. A delay of new logins lasts only until the settings are written again."""
+    delay = {"pre_auth_delay": str(login_delay_s)} if login_delay_s else {}
+    _write(instance, {"synchronous_standby_names": standby_names(cluster), **delay})
 
 
 def write_upstream(instance: Instance, conninfo: str) -> bool:
@@ -157,9 +160,9 @@ def declared(instance: Instance, name: str) -> str:
 
 def disable_overrides(instance: Instance) -> None:
     """Comment out what ALTER SYSTEM has set against the recipe; postgresql.auto.conf is read last."""
-    path, ours = overrides(instance.data), {*REQUIRED, *OF_THE_ROLE}
+    path = overrides(instance.data)
     lines = files.read(path).splitlines(keepends=True)
-    kept = [f"# set by coroctl: {line}" if _setting_of(line) in ours else line for line in lines]
+    kept = [f"# set by coroctl: {line}" if _setting_of(line) in ENFORCED else line for line in lines]
     if kept != lines:
         files.write(path, "".join(kept))
 

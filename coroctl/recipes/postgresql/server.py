@@ -143,7 +143,6 @@ class Server:
         self._watch = watch
         self._locks = locks
         self._process: subprocess.Popen[bytes] | Orphan | None = None
-        self.environment: dict[str, str] = {}
         self._limits: dict[str, int] = {}
         self._control_changed = 0
         signal.signal(signal.SIGHUP, lambda *_: reload(instance))
@@ -197,8 +196,8 @@ class Server:
         configuration.share_reserve(instance)
         options = self._standby_options() if hot_standby else []
         command = instance.command("postgres", *configuration.options(instance), *options)
-        self.environment = environment(instance)
-        self._process = subprocess.Popen(command, env=self.environment, stdin=subprocess.DEVNULL, pass_fds=self._locks)
+        variables = environment(instance)
+        self._process = subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, pass_fds=self._locks)
         self._watch.until(lambda: self.has_status("starting", "standby", "ready"), float("inf"), every_s=POLL_S)
 
     def _standby_options(self) -> list[str]:

@@ -196,8 +196,15 @@ def test_only_a_new_master_that_would_lock_out_its_standbys_is_refused() -> None
     assert refusal(preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0), at=3, alarms=alarms), ()) == ""
 
 
-@pytest.mark.parametrize("code", ["NEEDS_RESTART", "REPLAY_LAGS"])
-def test_a_slow_promotion_has_a_warning_instead_of_a_downtime(code) -> None:
+def test_pending_settings_are_a_warning_and_leave_the_downtime_known() -> None:
+    found = preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0), at=3, alarms={2: [("NEEDS_RESTART", "huge_pages")]})
+    assert check(found, "database")[0] is Verdict.WARN
+    assert refusal(found, ()) == ""
+    assert found.downtime_s is not None
+
+
+def test_a_slow_promotion_has_a_warning_instead_of_a_downtime() -> None:
+    code = "REPLAY_LAGS"
     alarms = {1: [(code, "harmless"), ("WOULD_NOT_REJOIN", "a file")]}
     assert preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0), at=3, alarms=alarms).downtime_s is not None
     found = preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0), at=3, alarms={**alarms, 2: [(code, "why")]})

@@ -76,7 +76,7 @@ SHORT = {
     "database.archive-stalled": ("archiving fails or is slow", "check the archive and the service's log"),
     "database.unsupported": ("unsupported database set-up", "change what coroctl status names"),
     "database.settings-differ": ("database settings differ from the master's", "make them the same on all nodes"),
-    "database.needs-restart": ("its promotion would be slow", "restart the standby service, one node at a time"),
+    "database.needs-restart": ("settings wait for a restart", "restart the database there, one node at a time"),
     "database.replay-lags": ("its queries see old data", "look for a long query or a slow disk"),
     "database.former-data": ("replaced data takes up space", "delete it, unless you need what only it contains"),
     "guard.unguarded": ("the service can outlive its lease", "change what coroctl status names, on every node"),

@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from coroctl.recipes.postgresql import configuration, retention, server, upstream
 from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.archiving import archive, archive_record, probation
-from coroctl.recipes.postgresql.health import data_scan, lasting_restarts, logins, room, trial_start
+from coroctl.recipes.postgresql.health import data_scan, logins, pending_settings, room, trial_start
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
-from coroctl.recipes.postgresql.promotion import restart_reasons
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -63,7 +62,7 @@ FROM pg_file_settings WHERE name IS NOT NULL AND sourcefile NOT LIKE '%/{configu
 The addresses of the recipe's role are left out: each node updates and checks its own.
 """
 _FACTS = """\
-SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings, ({running}) AS running, pg_conf_load_time() AS loaded_at,
+SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings, pg_conf_load_time() AS loaded_at,
     ARRAY(SELECT concat(coalesce(to_jsonb(one) ->> 'file_name', 'pg_hba.conf'), ', line ', line_number, ': ', error)
         FROM pg_hba_file_rules one WHERE type IS NULL) AS hba_errors,
     ARRAY({rules}) AS rules, current_setting('hba_file') AS hba_file, current_setting('ssl')::bool AS has_tls,
@@ -93,7 +92,6 @@ SELECT jsonb_build_array(({files}), (SELECT max(extract(epoch FROM replay_lag)):
 class _Facts(NamedTuple):
     settings: dict[str, str]
     """What the files say now, and so what the next start will get."""
-    running: list[Any]
     loaded_at: str
     hba_errors: list[str]
     rules: list[list[Any]]
@@ -117,17 +115,17 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     """Yield all findings. Raises PostgresError or OSError if it cannot look."""
     yield from ((Kind.LOW_SPACE, text) for text in room.nearly_full(instance))
     try:
-        question = _FACTS.format(files=_FILES, running=restart_reasons.RUNNING, rules=logins.RULES, role=upstream.ROLE)
+        question = _FACTS.format(files=_FILES, rules=logins.RULES, role=upstream.ROLE)
         facts = _Facts(**json.loads(server.query(instance, question)))
     except PostgresError:
         if os.access(path := server.query(instance, "SHOW hba_file"), os.R_OK):
             raise
         yield Kind.WOULD_NOT_START, f"{instance.user} cannot read {path}"
         return
-    if why := trial_start.objection(instance, facts.settings):
+    if why := trial_start.objection(instance, facts.settings) or _too_few_prepared_transactions(instance, known):
         yield Kind.WOULD_NOT_START, why
-    elif not known.is_master:
-        yield from list(_prepared_transactions(instance)) or _due_restart(instance, facts)
+    elif not facts.hba_errors and (pending := pending_settings.find(instance, is_primary=known.is_master)):
+        yield Kind.NEEDS_RESTART, ", ".join(pending)  # A restart is advised only if it would succeed.
     yield from ((Kind.WOULD_NOT_START, error) for error in facts.hba_errors)
     yield from (incoming := list(_logins(instance, facts, known)))
     yield from ((Kind.WOULD_LOCK_OUT, why) for kind, why in incoming if kind is Kind.LOCKED_OUT and not known.is_master)
@@ -181,20 +179,14 @@ def _logins(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Findi
         yield Kind.LOCKED_OUT, f"standbys could not verify this node: {why}"
 
 
-def _due_restart(instance: Instance, facts: _Facts) -> Iterator[Finding]:
-    """A restart is advised only if it would succeed."""
-    why = restart_reasons.of_the_server(instance, restart_reasons.Running(*facts.running))
-    if why and not facts.hba_errors:
-        yield Kind.NEEDS_RESTART, why
-    for text in lasting_restarts.find(instance, facts.settings.get("listen_addresses", "*")):
-        yield Kind.NEEDS_RESTART, text
-
-
-def _prepared_transactions(instance: Instance) -> Iterator[Finding]:
-    """A standby borrows the primary's limits, but a promotion does not. Its replay needs only this one."""
+def _too_few_prepared_transactions(instance: Instance, known: Cluster) -> str:
+    """A standby borrows the primary's limits, but a newly started primary does not. Its replay needs this one."""
+    if known.is_master:
+        return ""
     name = "max_prepared_transactions"
     if (needed := server.primarys_limits(instance)[name]) and (own := server.own_limit(instance, name)) < needed:
-        yield Kind.WOULD_NOT_START, f"{name} is {own} here, but {needed} on the primary"
+        return f"{name} is {own} here, but {needed} on the primary"
+    return ""
 
 
 def _unsafe_commits(facts: _Facts, known: Cluster) -> Iterator[str]:

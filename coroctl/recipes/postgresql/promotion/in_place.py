@@ -8,9 +8,7 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import signal
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from coroctl import process_tree
@@ -18,7 +16,7 @@ from coroctl.recipes.postgresql import cluster, configuration, files, server, wa
 from coroctl.recipes.postgresql.archiving import probation
 from coroctl.recipes.postgresql.health import trial_start
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
-from coroctl.recipes.postgresql.promotion import orphan, restart_reasons
+from coroctl.recipes.postgresql.promotion import orphan, suspension, units
 from coroctl.recipes.postgresql.restoring import offer
 from coroctl.recipes.postgresql.server import POLL_S
 from coroctl.words import plain
@@ -32,9 +30,12 @@ if TYPE_CHECKING:
     from coroctl.recipes.postgresql.timelines import Tip
 
 _MOVE_S = 3.0
-_SESSIONS_S, _ATTEMPTS = 0.2, 10
-_SESSION = re.compile(rf"^postgres: .* (\[local\]|\S+\(\d+\))[ \0]|{re.escape(server.PROMOTABLE)}")
-"""A session's title names its client. Until the client has spoken, it still has the postmaster's command line."""
+_WILDCARDS = frozenset({"*", "0.0.0.0", "::"})
+_AFTER_RELOAD = """\
+SELECT json_build_array(current_setting('synchronous_standby_names'), current_setting('listen_addresses'),
+    (SELECT setting FROM pg_file_settings WHERE lower(name) = 'listen_addresses' ORDER BY seqno DESC LIMIT 1),
+    ARRAY(SELECT name FROM pg_settings WHERE context = 'sighup' AND sourcefile LIKE '%/postgresql.auto.conf'))
+"""
 
 
 class MustRestart(PostgresError):
@@ -49,8 +50,9 @@ def hand_over(instance: Instance, watch: Watch, postmaster: Server) -> None:
     try:
         _check(instance, postmaster)
         _configure(instance, known)
-        _suspend(watch, postmaster)
-        _write_note(instance, known, pid=postmaster.pid, inherited=restart_reasons.inherited(postmaster.environment))
+        if not suspension.suspend(instance, watch, postmaster, known):
+            raise MustRestart("a session on the standby has not ended")
+        _write_note(instance, known, pid=postmaster.pid, inherited=units.inherited(instance))
     except (PostgresError, OSError) as error:
         _write_note(instance, known, obstacle=str(error))
     else:
@@ -63,7 +65,7 @@ def take_over(instance: Instance, watch: Watch, known: Cluster) -> tuple[Orphan,
     files.remove(_note(instance))
     if note.get("meant_for") != _term_and_standbys(known):
         raise MustRestart("the standby service has handed no server over")
-    if why := note.get("obstacle") or restart_reasons.unit_difference(note["inherited"], server.environment(instance)):
+    if why := note.get("obstacle") or units.obstacle(note["inherited"], units.inherited(instance)):
         raise MustRestart(why)
     postmaster = orphan.find(instance)
     if not (postmaster and postmaster.pid == note["pid"] and process_tree.is_stopped(postmaster.pid)):
@@ -98,44 +100,37 @@ def _check(instance: Instance, postmaster: Server) -> None:
     if "INVOCATION_ID" in os.environ and _is_in_this_unit(postmaster.pid):  # systemd is about to kill it
         raise MustRestart("corolistener has not taken the server out of the standby's unit")
     # Otherwise the checkpointer, which reloads late, may still be telling the backends not to wait.
-    if server.query(instance, "SHOW synchronous_standby_names") != configuration.NOBODY:
-        raise MustRestart("ALTER SYSTEM has set synchronous_standby_names")
+    if not server.query(instance, "SHOW synchronous_standby_names"):
+        raise MustRestart("ALTER SYSTEM has emptied synchronous_standby_names")
 
 
 def _configure(instance: Instance, known: Cluster) -> None:
-    """Put the primary's settings in force. A reload reads all files or none, so reading one back proves them all."""
+    """Put the primary's settings in force. A reload reads all files or none, so reading some back proves them all."""
     probation.begin(instance)
+    configuration.disable_overrides(instance)
     configuration.write_for_primary(instance, known)
     server.reload(instance)
-    running = restart_reasons.ask(instance)
-    if why := restart_reasons.of_the_server(instance, running):
-        if restart_reasons.of_alter_system(instance) or not (objection := trial_start.objection(instance)):
+    standby_names, addresses, saved_addresses, overridden = json.loads(server.query(instance, _AFTER_RELOAD))
+    # Without the reload, commits could wait for the wrong standbys, or run with fsync off.
+    if standby_names != configuration.standby_names(known) or configuration.ENFORCED.intersection(overridden):
+        raise MustRestart("the server has not reloaded its configuration files")
+    if host := _missing_address(instance, server.items(addresses), server.items(saved_addresses or addresses)):
+        why = f"the server does not listen on {host} in listen_addresses"
+        if not (objection := trial_start.objection(instance)):
             raise MustRestart(why)
         print(f"{why}, but a new server would not start: {plain(objection)}", flush=True)
-    if running.standby_names != configuration.standby_names(known):
-        raise MustRestart("the server has not reloaded its configuration files")
 
 
-def _suspend(watch: Watch, postmaster: Server) -> None:
-    """Leave the postmaster suspended, and without sessions. A parallel query cannot end without its help."""
-    for _ in range(_ATTEMPTS):
-        postmaster.send(signal.SIGSTOP)
-        is_stopped = watch.until(lambda: process_tree.is_stopped(postmaster.pid), _SESSIONS_S, every_s=POLL_S)
-        if is_stopped and _end_sessions(watch, postmaster.pid):
-            return
-        postmaster.send(signal.SIGCONT)
-        watch.until(lambda: False, 4 * POLL_S)
-    raise MustRestart("a session on the standby has not ended")
-
-
-def _end_sessions(watch: Watch, postmaster: int) -> bool:
-    _, *others = process_tree.family(postmaster)
-    sessions = [pid for pid in others if _SESSION.search(process_tree.fact(pid, "cmdline"))]
-    for pid in sessions:
-        with suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGTERM)
-            os.killpg(pid, signal.SIGTERM)  # the program of a COPY
-    return watch.until(lambda: all(map(process_tree.has_ended, sessions)), _SESSIONS_S, every_s=POLL_S)
+def _missing_address(instance: Instance, running: list[str], saved: list[str]) -> str:
+    """Return an address on which only a new server would listen, or "". It may be the virtual IP."""
+    if "*" in running:
+        return ""
+    for host in saved:
+        if host in _WILDCARDS and _WILDCARDS.isdisjoint(running):
+            return host
+        if host not in _WILDCARDS and server.can_bind(host, instance.port):
+            return host
+    return ""
 
 
 def _is_in_this_unit(pid: int) -> bool:

@@ -58,7 +58,7 @@ def configure(lab: Lab, settings: Mapping[str, str]) -> None:
     _restart(lab, "coroctl-postgresql")
 
     def knows_the_limit(name: str) -> bool:
-        """A standby that starts before that keeps the former max_connections, and is not promoted in place."""
+        """A standby that starts before that keeps the former max_connections, even after its promotion."""
         control = lab.run(name, "sh", "-c", "/usr/lib/postgresql/*/bin/pg_controldata /var/lib/postgresql/*/main")
         return bool(re.search(rf"max_connections setting: +{SETTINGS['max_connections']}\n", control))
 
