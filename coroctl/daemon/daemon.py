@@ -28,7 +28,7 @@ from coroctl.daemon.core_loop import Adapters, CoreLoop
 from coroctl.daemon.corosync_events import Connected, Corosync, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.downtime_meter import DowntimeMeter
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
-from coroctl.daemon.facts import facts_of, report_of, self_check
+from coroctl.daemon.facts import facts_of, report_of, self_check, upgrade_reports
 from coroctl.daemon.file_in_force import FileInForce
 from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master import Master
@@ -46,6 +46,7 @@ from coroctl.daemon.readiness.watch import Readiness, is_unmet_need
 from coroctl.daemon.readiness.wiring import begin_checks, expects_to_serve, follow_checks
 from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime, favour_session
 from coroctl.daemon.replica.single_copy import AutomaticSingleCopy
+from coroctl.daemon.replica.upgrade import UpgradeRestart
 from coroctl.daemon.replica.watch import ReplicaWatch
 from coroctl.daemon.reporter import Reporter
 from coroctl.daemon.service import guard, systemctl
@@ -158,6 +159,9 @@ class Daemon:
         )
         self.core_loop.screened = self.pause.screened
         self.replica = ReplicaWatch(node, paths.replication, self._tasks, post_event, note, self._replica_reports)
+        self.upgrade: UpgradeRestart = UpgradeRestart(
+            self._tasks, self.replica, lambda: upgrade_reports(self), note, self._share_soon
+        )
         self.readiness = Readiness(self._found_need)
         self.comparison = Comparison(paths.origins, lambda peer: pull.look(peer, About.TRAITS, PULL_S), self._compared)
         self.ports = Ports(lambda host, target: is_open(pull.syn, host, target), lambda: role_may_open_ports(self))
@@ -387,6 +391,7 @@ class Daemon:
     def _stepped(self, state: State) -> None:
         self.pause.stepped(state)
         self.replica.follow(self.file.now.cluster, state.replica.master, in_force.commits(state))
+        self.upgrade.stepped(state)
         self._single_copy.stepped(state, self.file.now.cluster.listener.single_copy_after_s)
         self._realtime.review()
         self.downtime_meter.stepped(state)

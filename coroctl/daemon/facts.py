@@ -9,6 +9,7 @@ from coroctl.catalogue.alarms import named_nodes, reported
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.node_config import WAITING, master_config_in
 from coroctl.daemon.replica.single_copy_timer import effective_after_s
+from coroctl.daemon.replica.upgrade_turn import Reports
 from coroctl.daemon.status import fenced_nodes
 from coroctl.daemon.status.facts import DaemonFacts, is_told_of_a_disk, votes_of
 from coroctl.daemon.status.node_report import NodeReport
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.pause.keeper import PauseKeeper
     from coroctl.daemon.peers.peer_network import PeerNetwork
     from coroctl.daemon.readiness.watch import Readiness
+    from coroctl.daemon.replica.upgrade import UpgradeRestart
     from coroctl.daemon.replica.watch import ReplicaWatch
     from coroctl.daemon.reporter import Reporter
     from coroctl.daemon.service.client_probe import ClientProbe
@@ -77,6 +79,7 @@ class Observed(Protocol):
     node_check: NodeCheck
     pause: PauseKeeper
     replica: ReplicaWatch
+    upgrade: UpgradeRestart
     reporter: Reporter
     readiness: Readiness
     comparison: Comparison
@@ -179,6 +182,12 @@ def report_of(daemon: Observed) -> NodeReport:
     )
 
 
+def upgrade_reports(daemon: Observed) -> Reports:
+    transport = daemon.peer_network.transport
+    names = {node.nodeid: node.name for node in daemon.file.now.cluster.nodes if node.nodeid is not None}
+    return Reports({**transport.reports, daemon.ready.node: transport.own_report}, transport.replicas, names)
+
+
 def _own_links(daemon: Observed) -> tuple[LinkPeers, ...] | None:
     return daemon.links.to(daemon.view.members - {daemon.ready.node}, now_us()) if daemon.view else None
 
@@ -223,7 +232,7 @@ def _findings(daemon: Observed) -> Findings:
         left_behind=[text for runner in runners if runner is not None for text in runner.left_behind.texts],
         drill=daemon.node_info.drills.failure,
         kept_edits=daemon.files.kept_edits,
-        replica=tuple(daemon.replica.warnings()),
+        replica=(*daemon.upgrade.warnings(), *daemon.replica.warnings()),
         conflicts=resources.vip.conflicts() if resources.vip is not None else {},
         cut_off=daemon.service_network.cut_off,
         unwatched=daemon.service_network.unwatched,

@@ -1,6 +1,16 @@
 """Warnings that corolistener raises for the findings of ``replica_position status``. They are part of daemon.ROWS."""
 
-from coroctl.catalogue.alarms.row import BEHIND, CRITICAL, DEGRADED, DOUBTFUL, LAST_SPARE, MINOR, UNAFFECTED, WOULD_FAIL
+from coroctl.catalogue.alarms.row import (
+    BEHIND,
+    CRITICAL,
+    DEGRADED,
+    DOUBTFUL,
+    LAST_SPARE,
+    MINOR,
+    PENDING,
+    UNAFFECTED,
+    WOULD_FAIL,
+)
 from coroctl.catalogue.alarms.row import daemon_row as row
 
 _ARCHIVE = "check the archive, and look for errors in the service's journal, such as journalctl -u coroctl-postgresql"
@@ -25,6 +35,9 @@ ROWS = (
     row("database.would-not-rejoin", DEGRADED, "a rewind or copy would fail[: {detail}]",
         "fix that before the next failover; if it is a stray file, move it out of the data directory",
         takeover=UNAFFECTED),
+    row("database.upgrade-stalled", DEGRADED, "the database still needs a restart after its upgrade[: {detail}]",
+        "fix what it waits for, or restart the database's unit there by hand;"
+        " until then, PL/pgSQL, extensions and replication may fail", takeover=DOUBTFUL),
     row("database.low-space", DEGRADED, "the data disk is nearly full[: {detail}]",
         "free some space or enlarge the disk, but never delete files in pg_wal", takeover=UNAFFECTED),
     row("database.no-room-for-copy", MINOR, "a new copy would not fit[: {detail}]",
@@ -42,6 +55,8 @@ ROWS = (
     row("database.needs-restart", MINOR, "settings wait for a restart[: {detail}]",
         "restart one node at a time, the master last: systemctl restart coroctl-postgresql-standby on a standby,"
         " or coroctl-postgresql on the master; a switchover does not apply them", takeover=UNAFFECTED),
+    row("database.upgrade-pending", MINOR, "the database was upgraded, and will be restarted[: {detail}]",
+        "wait: corolistener restarts the standbys one at a time, and then the primary", takeover=PENDING),
     row("database.replay-lags", MINOR, "its queries see old data[: {detail}]",
         "look for a long query or a slow disk there; no commit is at risk, but a failover takes longer",
         takeover=UNAFFECTED),

@@ -129,6 +129,7 @@ IN_HISTORY: Final = {
         Row("pause-ended/shutdown", INFO, "the pause of {who} has ended, because the node is shutting down"),
         Row("drill-cleared", INFO, "the alarm about a failed drill has ended on {who}"),
         Row("node-check-passes", OK, "node_check no longer fails on {who}"),
+        Row("upgrade-restart", INFO, "{who} restarts {unit}, because a package upgrade has replaced its program"),
         Row("service-restarted", INFO, "the service answers on {who}[ after a requested restart of {detail}]"),
         Row("service-back", OK, "the service is running again on {who}"),
         Row("changed", INFO, f"corosync.conf was changed to version {{version}}{_BY}"),

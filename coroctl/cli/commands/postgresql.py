@@ -29,6 +29,7 @@ _ACTIONS = {
 _INTERNAL = {
     "position": "for corolistener: stop receiving from terms below TERM for good, and print the position",
     "check": "for corolistener: succeed if the server and its disks respond",
+    "prepare-restart": "for corolistener: succeed if dpkg has finished and a new server would start; do a checkpoint",
     "primary": "for coroctl-postgresql.service: promote the database, and run it",
     "standby": "for coroctl-postgresql-standby.service: run the database as a standby of the master",
 }
@@ -66,6 +67,8 @@ def run(args: argparse.Namespace) -> int:
         return _print(report.position(instance, args.term))
     if args.action in ("adopt", "confirm-archive"):
         return (_adopt if args.action == "adopt" else _confirm_archive)(instance, args)
+    if args.action == "prepare-restart":
+        return _prepare_restart(instance)
     if args.action == "rebuild":
         return _rebuild(instance, dry_run=args.dry_run)
     return (_status if args.action == "status" else _check)(instance)
@@ -77,14 +80,35 @@ def _print(answer: report.Answer) -> int:
 
 
 def _status(instance: Instance) -> int:
+    from coroctl.recipes.postgresql import upgrade
     from coroctl.recipes.postgresql.health import findings
 
     instance.enter()
-    answer = report.status(instance)
-    found = findings.current(instance) if answer.code == report.OK else {}
-    for kind, text in (found | dict(answer.findings)).items():
-        print(f"finding {kind}: {text}", file=sys.stderr, flush=True)
+    try:
+        answer = report.status(instance)
+        found = findings.current(instance) if answer.code == report.OK else {}
+        for kind, text in (found | dict(answer.findings)).items():
+            _print_finding(kind, text)
+    finally:  # Such a server may refuse every query.
+        if upgrade.is_pending(instance):
+            _print_finding("upgrade-pending", "the server still runs the program from before a package upgrade")
     return _print(answer)
+
+
+def _print_finding(kind: str, text: str) -> None:
+    print(f"finding {kind}: {text}", file=sys.stderr, flush=True)
+
+
+def _prepare_restart(instance: Instance) -> int:
+    from coroctl.recipes.postgresql import upgrade
+
+    dpkg = upgrade.Dpkg()
+    instance.enter()
+    try:
+        upgrade.prepare_restart(instance, dpkg)
+    except PostgresError as error:  # The line becomes the detail of an alarm.
+        return _print(report.Answer(report.FAILED, " ".join(str(error).split())))
+    return report.OK
 
 
 def _check(instance: Instance) -> int:

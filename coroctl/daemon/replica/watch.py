@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.clock import now_us
@@ -63,6 +63,10 @@ class ReplicaWatch:
         """Those of the last `status` that has succeeded, or has named a finding."""
         self._synchronous_from: DataPosition | None = None
         """This master's first position under the decided entry. Rejoining copies must reach it (R11)."""
+        self._restarts = 0
+        self._is_restarting = False
+        self.is_replaced = False
+        """Whether the last `status` has found that the server runs a program which a package has replaced."""
 
     def follow(self, cluster: Cluster, master: ConfirmedMaster | None, commits: Commits | None) -> None:
         """Take in the loaded configuration, and what the core says. Call it after every whole step of the core."""
@@ -77,6 +81,7 @@ class ReplicaWatch:
         if master is not None or not self._program():
             self._position_trouble = ""
         if not self._is_watched():
+            self.is_replaced = False
             self._set_report(None)
         elif not self._watching:
             self._watching = True
@@ -90,6 +95,23 @@ class ReplicaWatch:
 
     def read_position(self, term: int) -> None:
         self._tasks.begin(self._read_position(term))
+
+    async def prepare_restart(self) -> str:
+        """Return why the server must not be restarted now, or ""."""
+        return await program.prepare_restart(self._program(), self._variables or {})
+
+    @contextmanager
+    def restarting(self) -> Iterator[None]:
+        """Report this copy as not working at once, and until a `status` succeeds that was called after the block."""
+        assert self._master is not None
+        self._take(self._master, program.Result(why="the server is restarting after a package upgrade"), None)
+        self._is_restarting = True
+        try:
+            yield
+        finally:
+            self._is_restarting = False
+            self._restarts += 1
+            self._changed.set()
 
     def warnings(self) -> Iterator[tuple[str, str]]:
         """Yield the code and the detail of each warning."""
@@ -153,9 +175,17 @@ class ReplicaWatch:
         master, cluster, commits = self._master, self._cluster, self._commits
         assert master is not None
         theirs = self._reports().get(master.node)
+        restarts = self._restarts
         result = await program.status(self._program(), self._variables or {})
         if (master, commits) != (self._master, self._commits) or cluster is not self._cluster or not self._is_watched():
             return
+        # An answer of the old server would let another node begin its restart, or cause a second one here.
+        if not self._is_restarting and restarts == self._restarts:
+            self._take(master, result, theirs)
+
+    def _take(self, master: ConfirmedMaster, result: program.Result, theirs: ReplicaReport | None) -> None:
+        """Take in a result of `status`. `theirs` is the master's report from before the call."""
+        self.is_replaced = result.is_replaced
         self._status_trouble = result.why
         if result.position is not None or result.findings:
             self._findings = result.findings

@@ -48,6 +48,7 @@ _OBSTACLE_BY_KIND = {
 _OBSTACLE_BY_CODE = {
     "not-current": "configuration differs",
     "DRILL_FAILED": "failed its drill",
+    "UPGRADE_PENDING": "about to restart",
     **dict.fromkeys(("DIFFERS", "SETTINGS_DIFFER"), "differs from master"),
     **dict.fromkeys(("lag-unknown", "REPLICA_POSITION"), "lag unknown"),
 }

@@ -41,16 +41,17 @@ SELECT {has_rights} AND rolcanlogin AND rolreplication AND rolvaliduntil = 'infi
     AND NOT EXISTS (SELECT FROM pg_db_role_setting WHERE setrole = pg_authid.oid AND setdatabase = 0)
 FROM pg_authid WHERE rolname = '{role}'
 """
-_PUT_IN_ORDER = """\
+_PUT_IN_ORDER = r"""
 BEGIN;
 SET LOCAL lock_timeout = '5s';
 SET LOCAL session_replication_role = replica; -- A user's event trigger might refuse a GRANT.
-DO $$ BEGIN CREATE ROLE {role}; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
+SELECT 'CREATE ROLE {role}' WHERE to_regrole('{role}') IS NULL \gexec
 ALTER ROLE {role} {kind} LOGIN REPLICATION PASSWORD '{verifier}' VALID UNTIL 'infinity' CONNECTION LIMIT -1;
 ALTER ROLE {role} RESET ALL;
-DO $$ BEGIN IF NOT (SELECT {has_rights} FROM pg_authid WHERE rolname = '{role}') THEN {grants} END IF; END $$;
+SELECT $${grants}$$ FROM pg_authid WHERE rolname = '{role}' AND NOT ({has_rights}) \gexec
 COMMIT;
 """
+"""A promotion depends on this, so it uses no PL/pgSQL, which a server may be unable to load after a package upgrade."""
 
 
 class ReplicationRole:
