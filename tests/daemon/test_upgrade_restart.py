@@ -1,0 +1,150 @@
+"""Whose turn it is after a package upgrade, with real cores on virtual time, and the restart itself."""
+
+import asyncio
+
+import pytest
+
+from coroctl.daemon.preflight.observed import surveyed
+from coroctl.daemon.replica import upgrade
+from coroctl.daemon.replica.upgrade_turn import PENDING, STALLED, Reports, Wait, wait_of
+from coroctl.daemon.service import systemctl
+from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
+from coroctl.daemon.status.replica_report import ReplicaReport
+from coroctl.lab.host.run import until
+from coroctl.model import ReplicaHealth, ServicePause, Work
+from tests.daemon.preflight.test_replicas import cluster_after
+from tests.daemon.test_replica import COMMITS, MASTER, N9, standby  # noqa: F401
+from tests.somebody import as_root
+
+OLD = NodeReport((SharedAlarm(PENDING),))
+NAMES = {1: "node1", 2: "node2", 3: "node3"}
+HEALTHY = {1: ReplicaHealth.PRIMARY, 2: ReplicaHealth.FOLLOWING, 3: ReplicaHealth.FOLLOWING}
+ALL_OLD = dict.fromkeys(NAMES, OLD)
+
+
+def waits(nodes, health=None, commands=""):
+    """Return what each node with an old server waits for. Node 1 is the master."""
+    cluster = cluster_after(f"{commands}\nend 16")
+    replicas = {node: ReplicaReport(1, state) for node, state in (HEALTHY | (health or {})).items() if state}
+    reports = Reports(nodes, replicas, NAMES)
+    found = {}
+    for node in filter(reports.is_pending, NAMES):
+        sim_node = cluster.sim_nodes[node]
+        wait = wait_of(surveyed(sim_node.state, sim_node.clock.read(cluster.timeline.now)), reports)
+        found[node] = wait and wait.why.removeprefix("waiting ")
+    return found
+
+
+def test_the_standbys_go_one_at_a_time_and_the_primary_last():
+    assert waits(ALL_OLD) == {1: "for the restart on node2, node3", 2: None, 3: "for the restart on node2"}
+    assert waits({1: OLD, 3: NodeReport((SharedAlarm(STALLED),))}) == {1: "for the restart on node3", 3: None}
+
+
+@pytest.mark.parametrize("node", NAMES)
+def test_a_node_that_is_upgraded_alone_waits_for_nobody(node):
+    assert waits({node: OLD}) == {node: None}
+
+
+@pytest.mark.parametrize("health", [ReplicaHealth.NOT_FOLLOWING, ReplicaHealth.NO_COPY, None])
+def test_nobody_restarts_beside_a_database_that_is_not_known_to_work(health):
+    assert waits({1: OLD, 2: OLD}, {3: health}) == dict.fromkeys((1, 2), "until the database works on node3")
+
+
+def test_no_standby_restarts_while_the_primary_does():
+    assert waits({2: OLD}, {1: ReplicaHealth.UNKNOWN}) == {2: "until the database works on node1"}
+
+
+def test_old_standbys_that_cannot_connect_do_not_wait_for_each_other():
+    assert waits({2: OLD, 3: OLD}, dict.fromkeys((2, 3), ReplicaHealth.NOT_FOLLOWING))[2] is None
+
+
+def test_an_offline_node_is_not_waited_for():
+    found = waits({1: OLD, 3: OLD}, {2: None}, "6 off 2")
+    assert found == {1: "for the restart on node3", 3: None}
+
+
+def test_nobody_restarts_during_a_pause_or_a_switchover():
+    paused = OLD._replace(pause=ServicePause._make([0] * len(ServicePause._fields)))
+    assert set(waits(ALL_OLD | {1: paused}).values()) == {"for the end of the pause"}
+    switching = OLD._replace(work=(Work("switchover", 2),))
+    assert set(waits(ALL_OLD | {1: switching}).values()) == {"until the master role has settled"}
+    assert waits({2: OLD}, commands="6 off 1\n6 off 3") == {2: "until the master role has settled"}
+
+
+class Node:
+    """A standby whose turn, program and systemd the test controls."""
+
+    def __init__(self, standby, monkeypatch):  # noqa: F811
+        self.standby = standby
+        self.turn = None
+        self.restarts = []
+        self.state = cluster_after("end 16").sim_nodes[2].state
+        self.restart = upgrade.UpgradeRestart(standby.tasks, standby.watch, lambda: None, self._note, lambda: None)
+        for name in ("NOTICE_S", "LOOK_S", "RETRY_S"):
+            monkeypatch.setattr(upgrade, name, 0.01)
+        monkeypatch.setattr(upgrade, "wait_of", lambda *_: self.turn)
+        monkeypatch.setattr(systemctl, "run", self._systemctl)
+
+    def program(self, prepare):
+        status = "echo finding upgrade-pending: old >&2; echo 5 1000"
+        self.standby.program(f'if [ "$1" = status ]; then {status}; else {prepare}; fi')
+
+    async def until(self, condition):
+        loop = asyncio.get_running_loop()
+
+        def holds():
+            loop.call_soon_threadsafe(self.restart.stepped, self.state)
+            return bool(condition())
+
+        await asyncio.to_thread(until, holds, 60, "the next state", every_s=0.01)
+
+    async def until_warned(self, code, detail):
+        await self.until(lambda: dict(self.restart.warnings()) == {code: detail})
+
+    def _note(self, *_, **__):
+        pass
+
+    async def _systemctl(self, *words, timeout_s):  # noqa: ARG002
+        if words[0] == "show":
+            return 0, "ActiveState=active"
+        self.restarts.append((words, self.standby.reports[N9].health, dict(self.restart.warnings())))
+        self.standby.program("echo 5 1000")
+        return 0, ""
+
+
+@as_root
+async def test_the_restart_waits_says_why_and_happens_once(standby, monkeypatch):  # noqa: F811
+    node = Node(standby, monkeypatch)
+    node.turn = Wait("another node", may_stall=False)
+    node.program("echo dpkg runs; exit 1")
+    standby.watch.follow(standby.cluster, MASTER, COMMITS)
+    await node.until_warned(PENDING, "another node")
+    monkeypatch.setattr(upgrade, "STALLED_US", 0)
+    assert dict(node.restart.warnings()) == {PENDING: "another node"}
+    assert not list(standby.watch.warnings())
+    node.turn = None
+    await node.until_warned(STALLED, "dpkg runs")
+    assert not node.restarts
+
+    node.program("true")
+    await node.until(lambda: node.restarts and standby.reports[N9].health is ReplicaHealth.FOLLOWING)
+    command = ("try-restart", "--", "coroctl-postgresql-standby.service")
+    assert node.restarts == [(command, ReplicaHealth.NOT_FOLLOWING, {})]
+    assert not list(node.restart.warnings())
+    await standby.tasks.close()
+
+
+@as_root
+async def test_a_turn_that_has_ended_during_the_checkpoint_is_not_used(standby, monkeypatch):  # noqa: F811
+    node = Node(standby, monkeypatch)
+
+    async def prepare():
+        node.turn = Wait("a pause")
+        return ""
+
+    monkeypatch.setattr(standby.watch, "prepare_restart", prepare)
+    node.program("true")
+    standby.watch.follow(standby.cluster, MASTER, COMMITS)
+    await node.until_warned(PENDING, "a pause")
+    assert not node.restarts
+    await standby.tasks.close()
