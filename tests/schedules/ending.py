@@ -92,7 +92,7 @@ def start_missing_vms(cluster: Cluster) -> bool:
     ]
     for hypervisor, name in missing:
         cluster.note(NodeId(0), f"-- an operator starts {name} with virsh")
-        vm = hypervisor.all[name]
+        vm = hypervisor.all[hypervisor.name_of(name) or name]
         hypervisor.put(vm._replace(domain=vm.domain._replace(seen=Seen.RUNNING, left=False)))
     return bool(missing)
 

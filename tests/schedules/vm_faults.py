@@ -70,7 +70,7 @@ def may_start_by_hand(cluster: Cluster, node: NodeId, guest: str) -> bool:
         return False
     vm = state.replica.inventory.vms.get(guest)
     is_settled = vm is not None and (vm.node, vm.seen_on, vm.to, vm.wanted) == (node, node, NOBODY, Wanted.OFF)
-    has_process = any(sim_node.vm_core.hypervisor.is_live(guest) for sim_node in cluster.sim_nodes.values())
+    has_process = any(sim_node.vm_core.hypervisor.has_process(guest) for sim_node in cluster.sim_nodes.values())
     return is_settled and not has_process and here.replica.acknowledged >= state.replica.inventory.position
 
 
@@ -80,19 +80,24 @@ def is_usable(hypervisor: Hypervisor) -> bool:
 
 
 def virsh_rename(cluster: Cluster, fault: Fault) -> None:
-    """Rename a VM that is off: its name, and the new one."""
+    """Rename a VM: its name, and the new one. libvirt refuses unless the VM is off and the new name is free."""
     here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
     name, new_name = map(str, fault.extra)
-    vm = here.all.pop(name)
-    assert vm.domain.seen is Seen.OFF, "libvirt renames only VMs that are off"
-    here.put(vm._replace(domain=vm.domain._replace(name=new_name)))
+    if is_usable(here) and name in here.all and not here.is_live(name) and new_name not in here.all:
+        vm = here.all.pop(name)
+        here.put(vm._replace(domain=vm.domain._replace(name=new_name)))
 
 
 def virsh_undefine(cluster: Cluster, fault: Fault) -> None:
     """Remove the definitions of VMs. One that has a process becomes transient."""
     here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
     for name in map(str, fault.extra):
-        vm = here.all[name]
+        vm = here.all.get(name)
+        if vm is None or vm.domain.transient or vm.domain.arriving or not is_usable(here):  # libvirt refuses
+            continue
+        if vm.domain.left:  # The driver goes on showing a VM that has left, even without a definition.
+            continue
+        cluster.checker.vms.undefined_by_hand.add((here.sim_node.node, guest_of(vm.domain)))
         if here.is_live(name):
             here.put(vm._replace(domain=vm.domain._replace(transient=True)))
         else:
@@ -105,7 +110,7 @@ def stale_definition(cluster: Cluster, fault: Fault) -> None:
     for word in map(str, fault.extra):
         guest, _, name = word.partition(":")
         copy = sim_vm(guest, Seen.OFF)
-        if is_usable(here) and (name or guest) not in here.all:
+        if is_usable(here) and (name or guest) not in here.all and here.name_of(guest) is None:
             here.put(copy._replace(domain=copy.domain._replace(name=name or guest)))
 
 
@@ -117,7 +122,13 @@ def namesake(cluster: Cluster, fault: Fault) -> None:
         if is_usable(here) and name not in here.all:
             here.put(other._replace(domain=other.domain._replace(name=name)))
             if fault.us:
-                cluster.timeline.after(fault.us, here.drop, name)
+                cluster.timeline.after(fault.us, delete_guest, here, guest_of(other.domain))
+
+
+def delete_guest(here: Hypervisor, guest: str) -> None:
+    """Delete a guest if it is still there. Its name may belong to another VM by now."""
+    if (name := here.name_of(guest)) is not None:
+        here.drop(name)
 
 
 def libvirtd_stops(cluster: Cluster, fault: Fault) -> None:
@@ -155,7 +166,7 @@ def arrives(cluster: Cluster, fault: Fault) -> None:
     """Migrate VMs to a node, as virsh does. A fault with a duration is cancelled then, before they have arrived."""
     here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
     for name in map(str, fault.extra):
-        if here.is_live(name) or here.is_away:  # libvirt refuses the migration
+        if here.is_live(name) or here.is_away or here.has_renamed(name):  # libvirt refuses the migration
             continue
         cluster.checker.guests.migrates(name)
         vm = sim_vm(name, Seen.PAUSED)
@@ -169,12 +180,14 @@ def arrives(cluster: Cluster, fault: Fault) -> None:
 def switch_over(cluster: Cluster, target: Hypervisor, name: str) -> None:
     """End a migration by virsh: the VM is off on its source, and runs on the target at once."""
     hypervisors = (sim_node.vm_core.hypervisor for sim_node in cluster.sim_nodes.values())
-    source = next((one for one in hypervisors if one.runs(name) and name in one.all and name not in one.leaving), None)
+    running = (one for one in hypervisors if one.runs(name) and not one.has_renamed(name))
+    source = next((one for one in running if name not in one.leaving), None)
     if source is None or source.is_away or target.is_away or not target.is_live(name):
         target.drop(name)
         return
     vm = source.all[name]
-    source.put(vm._replace(domain=vm.domain._replace(seen=Seen.OFF, left=True, migrated=False)))
+    # The driver goes on showing a transient VM that has left, like one that is defined.
+    source.put(vm._replace(domain=vm.domain._replace(seen=Seen.OFF, left=True, migrated=False, transient=False)))
     target.put(vm._replace(domain=vm.domain._replace(migrated=True)))
     cluster.checker.vms.migrated_by_hand.add(name)
 

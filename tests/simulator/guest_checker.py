@@ -67,7 +67,7 @@ class GuestChecker:
     def is_down(self, name: str) -> bool:
         """Return True if the guest neither runs, nor is paused on its way to another node."""
         hypervisors = [sim_node.vm_core.hypervisor for sim_node in self.checker.cluster.sim_nodes.values()]
-        is_in_transit = name in self.migrated_at and any(hypervisor.is_live(name) for hypervisor in hypervisors)
+        is_in_transit = name in self.migrated_at and any(hypervisor.has_process(name) for hypervisor in hypervisors)
         return not is_in_transit and not any(hypervisor.runs(name) for hypervisor in hypervisors)
 
     def migrates(self, name: str) -> None:

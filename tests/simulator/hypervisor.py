@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.events import Done, HypervisorGone
-from coroctl.decision.vms.types import Seen
+from coroctl.decision.vms.types import Domain, Seen
 from coroctl.sim.clock import MS
-from coroctl.sim.world.hypervisor import DURATIONS, LIVE, SimHypervisor, SimVm
+from coroctl.sim.world.hypervisor import BECOMES, DURATIONS, LIVE, SimHypervisor, SimVm
 from tests.simulator.migration import Migration
 from tests.simulator.vm_checker import guest_of
 
@@ -93,6 +93,19 @@ class Hypervisor(SimHypervisor):
         """Return whether a VM has a process here."""
         return name in self.all and self.all[name].domain.seen in LIVE
 
+    def name_of(self, guest: str) -> str | None:
+        """Return the name under which libvirt has that guest's UUID here; None if it does not have it."""
+        return next((name for name, vm in self.all.items() if guest_of(vm.domain) == guest), None)
+
+    def has_process(self, guest: str) -> bool:
+        """Return whether that guest has a process here, under any name."""
+        name = self.name_of(guest)
+        return name is not None and self.is_live(name)
+
+    def has_renamed(self, guest: str) -> bool:
+        """Return whether that guest is here under another name. libvirt then refuses its UUID under the first one."""
+        return self.name_of(guest) not in (None, guest)
+
     def drop(self, name: str) -> None:
         self.rests(name)
         super().drop(name)
@@ -149,7 +162,12 @@ class Hypervisor(SimHypervisor):
     def apply(self, action: Command, known: SimVm | None) -> None:
         if known is not None and action.command is VmCommand.START:
             known = known._replace(copied_at=0)
-        super().apply(action, known)
+        if known is not None and known.domain.transient and action.command in (VmCommand.PAUSE, VmCommand.RESUME):
+            # The driver defines a transient VM before it starts, stops or migrates it, but not for these commands.
+            seen = BECOMES[action.command]
+            self.put(known._replace(domain=Domain(known.domain.name, known.domain.uuid, seen, transient=True)))
+        else:
+            super().apply(action, known)
 
     def power_off(self) -> None:
         self.is_away = False
@@ -158,6 +176,7 @@ class Hypervisor(SimHypervisor):
         self.arriving.clear()
         for name in self.all:
             self.rests(name)
+        self.all = {name: vm for name, vm in self.all.items() if not vm.domain.transient}
         super().power_off()
 
     # Live migration

@@ -82,6 +82,9 @@ class Migration:
         """Prepare: create the paused process on the target."""
         here = self.source.all.get(self.name)
         self.source.sim_node.cluster.checker.guests.migrates(self.name)
+        if here is not None and here.domain.transient:  # The driver defines it first.
+            here = here._replace(domain=here.domain._replace(transient=False))
+            self.source.put(here)
         if here is None or here.domain.seen is Seen.OFF:
             self.end("it is not running")
         elif self.target is None or not self.connected():
@@ -90,6 +93,8 @@ class Migration:
             self.end("it is active there already")
         elif self.target.all.get(self.name, here).domain.uuid != here.domain.uuid:
             self.end("another VM of that name is defined there")
+        elif self.target.has_renamed(self.name):
+            self.end("its UUID is defined there under another name")
         elif MigrationFault.FAILS in self.source.migration_faults:
             self.end("the disks are not shared")
         else:
@@ -165,7 +170,7 @@ class Migration:
             self.timeline.after(STEP_US, self.confirm)
             return
         here = self.source.all[self.name]
-        domain = here.domain._replace(seen=Seen.OFF, arriving=False, left=True)
+        domain = here.domain._replace(seen=Seen.OFF, arriving=False, left=True, transient=False)
         self.source.put(here._replace(domain=domain))
         self.end("")
 

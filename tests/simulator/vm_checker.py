@@ -64,6 +64,8 @@ class VmChecker:
         """When each VM was last seen to stop or pause, on any node."""
         self.migrated_by_hand: set[str] = set()
         """These VMs have not been started or resumed since an operator migrated them."""
+        self.undefined_by_hand: set[tuple[NodeId, str]] = set()
+        """The nodes on which an operator has undefined a VM, each with that VM."""
         self.edits: dict[str, str] = {}
         """The newest definition of each VM that an operator has edited."""
         self.managed: set[str] = set()
@@ -253,11 +255,25 @@ class VmChecker:
     def is_in_place(self, vm: ManagedVm, awake: set[NodeId]) -> None:
         """The owner alone has the VM, in its wanted state. A stopped VM must not be left in the inventory alone."""
         copies = {node: one.vm_core.hypervisor.find(vm) for node, one in self.checker.cluster.sim_nodes.items()}
-        places = [(node, copy.domain.seen) for node, copy in copies.items() if copy is not None]
+        # M12 (b): a node leaves another node's VM alone if an operator has renamed it there.
+        places = [
+            (node, copy.domain.seen)
+            for node, copy in copies.items()
+            if copy is not None and (node == vm.node or copy.domain.name == vm.name)
+        ]
         # A suspended node destroys VMs that it does not own any more only when it is resumed (M3).
         there = [(node, seen) for node, seen in places if node in awake or seen is Seen.RUNNING]
+        if not there and self.stays_undefined(vm):
+            return
         if vm.node in awake and vm.wanted is Wanted.RUNNING and there != [(vm.node, Seen.RUNNING)]:
             self.checker.violated("liveness", f"{vm.name} is {there}, and belongs to {vm.node}")
         is_defined_and_off = (vm.node, Seen.OFF) in places and not vm.is_stopping
         if vm.wanted is Wanted.OFF and (vm.node in awake or not vm.node) and not is_defined_and_off:
             self.checker.violated("liveness", f"{vm.name} is {there}, and should be off on {vm.node}")
+
+    def stays_undefined(self, vm: ManagedVm) -> bool:
+        """M12 (c): return whether an operator has undefined the VM on its owner, which warns of it under this grant."""
+        if (vm.node, vm.name) not in self.undefined_by_hand:
+            return False
+        state = self.checker.cluster.sim_nodes[vm.node].vm_core.state
+        return state is not None and state.local.undefined.get(vm.name) == vm.grant

@@ -383,11 +383,13 @@ def daily_event(run: Director) -> None:
 
 
 def ordinary_day(run: Director) -> None:
-    """Use the VMs for a while, without any failure."""
+    """Use the VMs for a while, without any failure. Some renames and removed definitions fall into the next stories."""
     run.wait(SECOND)
     for fault in ordinary_days.virsh_migrations(run.random, run.hosts, 0):
         run.do(fault.kind, fault.node, fault.us, *fault.extra, after=fault.at)
     run.wait(ordinary_days.MIGRATIONS_US)
+    for fault in ordinary_days.redefinitions(int(run.options["seed"]), run.hosts, 0, 12 * SECOND):
+        run.do(fault.kind, fault.node, fault.us, *fault.extra, after=fault.at)
     for _ in range(run.random.randint(3, 12)):
         daily_event(run)
         run.wait(run.seconds(0, 1))
