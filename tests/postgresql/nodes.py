@@ -52,6 +52,7 @@ class Node:
         )  # fmt: skip
         self.sources = ""
         """The value of COROLISTENER_SOURCES. All connections on loopback come from 127.0.0.1."""
+        self.replicas = "1 2 3"
         self.unit: subprocess.Popen[bytes] | None = None
         self.instance.environment.parent.mkdir(parents=True)
         shutil.chown(folder, USER)
@@ -81,10 +82,10 @@ class Node:
         return None if code else tuple(map(int, line.split()))
 
     def learn(
-        self, master: Node | None, term: int | str = "", *, replicas: str = "1 2 3", sync: int = 1, **more: str
+        self, master: Node | None, term: int | str = "", *, replicas: str = "", sync: int = 1, **more: str
     ) -> None:
         values = {
-            "NODEID": self.nodeid, "REPLICA_IDS": replicas, "REPLICA_SYNC": sync, "TERM": term,
+            "NODEID": self.nodeid, "REPLICA_IDS": replicas or self.replicas, "REPLICA_SYNC": sync, "TERM": term,
             "MASTER": master.name if master else "", "MASTER_ID": master.nodeid if master else "",
             "MASTER_ADDRESS": master.address if master else "", "MASTER_STATE": "serving" if master else "",
             "SOURCES": self.sources, **{name.upper(): value for name, value in more.items()},

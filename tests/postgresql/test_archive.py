@@ -9,7 +9,7 @@ import pytest
 
 from coroctl.lab.host.run import until
 from coroctl.recipes.postgresql import timelines, upstream
-from coroctl.recipes.postgresql.archiving import archive, archive_record
+from coroctl.recipes.postgresql.archiving import archive, archive_record, unarchived
 from tests.postgresql.nodes import PROGRAMS, USER, WAIT_S, as_user, start_all
 
 pytestmark = pytest.mark.slow
@@ -175,15 +175,20 @@ def test_wal_that_only_the_former_master_had_does_not_count_as_archived(nodes):
     assert backup.numbers() == [1, 5, 6, 7, 8, 9, 99]
 
 
-def test_a_command_that_refuses_a_second_copy_raises_the_alarm_but_does_not_block_the_archive(nodes):
+@pytest.mark.parametrize("restore_command", ["", "echo other > %p", "cp ../../archive/%f %p"])
+def test_a_refused_second_copy_does_not_block_the_archive_and_is_a_gap_unless_restored(nodes, restore_command):
     old, new, backup = nodes
+    new.configure(f"restore_command = '{restore_command}'")
     wait_archived(old, new)
     for node in (old, new):
         archive_with(node, ONLY_ONCE)
     old.insert(2)
     hand_over(old, new, 2)
     must_roll_forward(new, backup)
-    assert "the archive refuses" in new.findings()["archive-gap"]
+    if restore_command.startswith("cp"):
+        assert new.findings() == {}
+    else:
+        assert f"the archive refuses {unarchived.names(new.instance)[-1]}" in new.findings()["archive-gap"]
 
 
 def test_a_gap_is_an_alarm_on_every_later_master_until_it_is_confirmed(nodes):
@@ -206,6 +211,7 @@ def test_a_gap_is_an_alarm_on_every_later_master_until_it_is_confirmed(nodes):
     assert old.ask("confirm-archive")[0] == 4
     assert "the WAL from" in old.ask("confirm-archive", "--yes")[1]
     assert "archive-gap" not in old.findings()
+    assert old.findings()["former-data"] == f"unarchived WAL is in {unarchived.folder(old.instance)}"
 
 
 def test_a_master_that_has_not_archived_leaves_a_gap_and_a_later_gap_replaces_it(nodes):

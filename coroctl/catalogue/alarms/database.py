@@ -44,7 +44,8 @@ ROWS = (
         "make room for a second copy of the database; to accept that the node may not rejoin by itself, "
         "coroctl check --ignore database.no-room-for-copy", takeover=UNAFFECTED),
     row("database.archive-gap", DEGRADED, "the archive may have a gap[: {detail}]",
-        "take a base backup, and then run coroctl postgresql confirm-archive on the master", takeover=UNAFFECTED),
+        "fill the gap (see coroctl help postgresql-recovery) or take a base backup,"
+        " and then run coroctl postgresql confirm-archive on the master", takeover=UNAFFECTED),
     row("database.archive-backlog", DEGRADED, "a failover risks an archive gap[: {detail}]",
         _ARCHIVE, takeover=UNAFFECTED),
     row("database.archive-stalled", DEGRADED, "archiving fails or is slow[: {detail}]", _ARCHIVE, takeover=UNAFFECTED),

@@ -1,4 +1,4 @@
-"""Sets how much WAL this node keeps for the other copies. docs/internals/postgresql-rules.md has the argument.
+"""Sets how much WAL this node keeps for the other copies and the archive (docs/internals/postgresql-rules.md).
 
 Sizes are in megabytes, as in PostgreSQL's settings.
 """
@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from coroctl.recipes.postgresql import configuration, server, wal
+from coroctl.recipes.postgresql.archiving import archive_record, archive_slot
 from coroctl.recipes.postgresql.health import room
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
+    from coroctl.recipes.postgresql.archiving.archive_record import Record
     from coroctl.recipes.postgresql.cluster import Cluster
 
 ADJUSTED = frozenset({"wal_keep_size", "max_slot_wal_keep_size", "wal_receiver_create_temp_slot"})
@@ -31,19 +33,24 @@ WHERE wait_event = 'ClientWrite'
     AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'checkpointer' AND wait_event = 'ReplicationSlotDrop')
 """
 _CAUGHT_UP = """\
-SELECT string_agg(application_name, ' ') FROM pg_stat_replication WHERE state = 'streaming'
+SELECT string_agg(application_name, ' '), current_setting('archive_mode') = 'off' OR pg_current_wal_lsn() - '0/0'
+    < {archived_until}::numeric + pg_size_bytes(current_setting('max_wal_size')) / 2
+        + (pg_control_init()).bytes_per_wal_segment
+FROM pg_stat_replication WHERE state = 'streaming'
     AND pg_current_wal_lsn() - flush_lsn < pg_size_bytes(current_setting('max_wal_size')) / 4
 """
 
 
 class Retention:
-    """Keeps WAL up to the limit for as long as any copy is not known to have caught up."""
+    """Keeps WAL up to the limit for as long as any copy, or the archive, is not known to have caught up."""
 
     def __init__(self, instance: Instance) -> None:
         self._instance = instance
         self._seen: object = None
         self._next_segment: Path | None = None
         self._slots: set[Path] = set()
+        self._archive_slot = archive_slot.ArchiveSlot(instance)
+        self._is_at_limit = True
         threading.Thread(target=_end_stuck_senders, args=(instance,), daemon=True).start()
 
     def has_lost_standby(self) -> bool:
@@ -54,11 +61,39 @@ class Retention:
         return lost
 
     def tend(self, known: Cluster, ask_master: Callable[[str], str]) -> None:
-        """Ask again when a segment has begun, or pg_wal or the cluster has changed, and otherwise once a minute."""
-        before, self._seen = self._seen, (known, self._instance.wal.stat().st_mtime_ns, time.monotonic() // _IDLE_S)
-        if self._seen != before or not self._next_segment or wal.has_begun(self._next_segment):
-            self._next_segment = wal.next_segment(self._instance)
-            _keep(self._instance, up_to_limit=not _have_caught_up(known, ask_master))
+        """Ask again when a segment has begun, or pg_wal, the record or the cluster has changed, or after a minute."""
+        record = archive_record.read(self._instance)
+        # An earlier primary may have archived WAL beyond the point where this timeline has left its own.
+        if record and record.timeline != wal.known_timelines(self._instance)[0]:
+            record = record._replace(wal_until=0)
+        before = self._seen
+        self._seen = (known, record, self._instance.wal.stat().st_mtime_ns, time.monotonic() // _IDLE_S)
+        if self._seen == before and self._next_segment and not wal.has_begun(self._next_segment):
+            return
+        self._next_segment = wal.next_segment(self._instance)
+        if record and not known.is_master:
+            self._archive_slot.advance(record)
+        else:
+            self._archive_slot.drop()
+        up_to_limit = not _have_caught_up(known, record, ask_master)
+        if not up_to_limit and record and not known.is_master and self._archive_slot.is_due(record):
+            up_to_limit = True
+            self._seen = None
+        self._is_at_limit = False  # The service may be stopped while the value changes.
+        _keep(self._instance, up_to_limit=up_to_limit)
+        self._is_at_limit = up_to_limit
+
+    def keep_unarchived(self) -> None:
+        """Return to the limit if there is an archive. Call this when `tend` cannot run, or the server is to stop."""
+        if not self._is_at_limit and archive_record.read(self._instance):
+            keep_up_to_limit(self._instance)
+            self._is_at_limit = True
+            self._seen = None
+
+    def close(self) -> None:
+        """End the slot's session. Without a higher wal_keep_size, the next restartpoint would remove what it kept."""
+        self.keep_unarchived()
+        self._archive_slot.drop()
 
 
 def keep_up_to_limit(instance: Instance) -> None:
@@ -86,14 +121,17 @@ def _end_stuck_senders(instance: Instance) -> None:
     while True:
         time.sleep(_STUCK_S)
         with suppress(PostgresError, OSError):
-            if any(instance.data.glob("pg_replslot/*")):
+            if any(slot.name != archive_slot.NAME for slot in instance.data.glob("pg_replslot/*")):
                 server.query(instance, _END_STUCK_SENDERS)
 
 
-def _have_caught_up(known: Cluster, ask_master: Callable[[str], str]) -> bool:
+def _have_caught_up(known: Cluster, record: Record | None, ask_master: Callable[[str], str]) -> bool:
+    """Return True if all copies are close to the master's position, and so is the archive, if there is one."""
     with suppress(PostgresError, OSError):
         if known.master:
-            return set(map(configuration.replica_name, known.standbys)) <= set(ask_master(_CAUGHT_UP).split())
+            archived_until = record.wal_until if record and record.wal_until else "NULL"
+            streaming, _, is_archived = ask_master(_CAUGHT_UP.format(archived_until=archived_until)).partition("|")
+            return is_archived == "t" and set(map(configuration.replica_name, known.standbys)) <= set(streaming.split())
     return False
 
 

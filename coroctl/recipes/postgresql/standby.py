@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 import time
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
 from coroctl.recipes.postgresql import (
@@ -20,7 +20,7 @@ from coroctl.recipes.postgresql import (
     wal,
 )
 from coroctl.recipes.postgresql.access.hba import Admission
-from coroctl.recipes.postgresql.archiving import archive_record
+from coroctl.recipes.postgresql.archiving import archive_record, unarchived
 from coroctl.recipes.postgresql.cluster import Cluster, Master, Superseded, Watch
 from coroctl.recipes.postgresql.following import own_files, readers, rebuild, rewinding
 from coroctl.recipes.postgresql.following.source import Description, Source
@@ -77,6 +77,10 @@ class Standby:
         """The source of a new copy that has not streamed yet."""
 
     def run(self) -> None:
+        with closing(self._retention):
+            self._follow_masters()
+
+    def _follow_masters(self) -> None:
         while True:
             known = cluster.read(self._instance)
             self._admission.follow(known)
@@ -106,6 +110,7 @@ class Standby:
         if not (master and requested):  # a requested copy must not depend on the data that it replaces
             self._keep_running()
         if master is None:
+            self._retention.keep_unarchived()
             return _CHECK_S
         source = Source(self._instance, self._watch, master)
         if master == self._following and not requested and server.receivers(self._instance):
@@ -114,13 +119,14 @@ class Standby:
             self._retention.tend(known, source.query)
             return self._wait_streaming(source, known)
         self._following, self._streams = None, False
+        self._retention.keep_unarchived()
         if not requested:
             self._protect_lone_commits(source)
         with upstream.locked(self._instance):
             upstream.require_term(self._instance, master.term)
             upstream.disconnect(self._instance)
         why = "an operator has asked for it" if requested else self._unusable() or self._follow(source, known.nodeid)
-        return self._copy(source, why) if why else self._wait_streaming(source, known)
+        return self._copy(source, known.nodeid, why) if why else self._wait_streaming(source, known)
 
     def _wait_streaming(self, source: Source, known: Cluster) -> float:
         self._streams = self._streams or readers.wait_streaming(source, known.sync, _CHECK_S)
@@ -168,6 +174,7 @@ class Standby:
 
     def _restart(self) -> None:
         self._following = self._tip = None
+        self._retention.keep_unarchived()
         self._postmaster.stop()
         self._postmaster.check_alone()
         with upstream.locked(self._instance):
@@ -190,6 +197,8 @@ class Standby:
         way, why = self._way(tip, theirs, source.master)
         if way is Way.COPY:
             return why
+        # A rewind would delete such WAL, and so would the first restartpoint under this master.
+        self._rescue_unarchived(theirs, nodeid)
         # A walreceiver with a temporary slot fails at a timeline switch, and commits would wait for the next one.
         self._gets_slot = theirs.offers_slot
         retention.use_slot(self._instance, wanted=self._gets_slot and tip.timeline.is_same(theirs.lineage[-1]))
@@ -228,11 +237,21 @@ class Standby:
         for timeline in theirs[len(tip.lineage) :]:
             files.write(wal.history_file(self._instance, timeline.number), timeline.history)
 
-    def _copy(self, source: Source, why: str) -> float:
-        source.describe()
+    def _rescue_unarchived(self, theirs: Description, nodeid: int) -> None:
+        unarchived.rescue(self._instance, nodeid, theirs.kept, archive_record.parse(theirs.archive_record))
+
+    def _copy(self, source: Source, nodeid: int, why: str) -> float:
+        theirs = source.describe()
         self._say(f"copying the database from {source.master.name}: {why}", Doing.REBUILDING)
         self._tip = None
         is_repeated = source.master == self._copied_from and not rebuild.request(self._instance).exists()
+        try:
+            # Unusable data may have half-written segments, and another database's have no place in the archive.
+            if not self._unusable() and self._instance.control_data()["Database system identifier"] == theirs.system:
+                self._rescue_unarchived(theirs, nodeid)
+        except (PostgresError, OSError) as error:  # Damaged data must not prevent its replacement.
+            print(f"WAL that the archive may lack stays in the former data: {error}", flush=True)
+            is_repeated = False
         try:
             aside = rebuild.copy(source, self._postmaster)
         except Superseded:

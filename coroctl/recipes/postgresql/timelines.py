@@ -133,6 +133,11 @@ def leads_to(own: Lineage, other: Lineage) -> bool:
     return len(own) <= len(other) and all(map(Timeline.is_same, own, other))
 
 
+def owner(of: Lineage, end: int) -> Timeline:
+    """Return the timeline whose file a recovery reads for the segment that ends there: the newest with a part in it."""
+    return [timeline for timeline in of if timeline.begin < end][-1]
+
+
 def term_at(of: Lineage, end: int) -> int:
     """Return the term of WAL that ends at this location. A timeline counts only from its first record."""
     return max((one.term for one in of if one.begin < end), default=0)

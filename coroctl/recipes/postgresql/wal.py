@@ -67,6 +67,11 @@ def history_file(instance: Instance, number: int) -> Path:
     return instance.wal / f"{number:08X}.history"
 
 
+def archive_mark(instance: Instance, name: str, state: str) -> Path:
+    """Return the file that says that a WAL file is "ready" for the archiver, or "done"."""
+    return instance.wal / f"archive_status/{name}.{state}"
+
+
 def known_timelines(instance: Instance) -> list[int]:
     """Return the numbers of the timelines that have a history here, newest first. Timeline 1 needs none."""
     names = instance.wal.glob(f"{'[0-9A-F]' * 8}.history")

@@ -10,8 +10,8 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.recipes.postgresql import files, server, upstream, wal
-from coroctl.recipes.postgresql.archiving import archive_record
+from coroctl.recipes.postgresql import files, server, timelines, upstream, wal
+from coroctl.recipes.postgresql.archiving import archive_record, lookup, unarchived
 from coroctl.recipes.postgresql.archiving.archive_record import Record
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
@@ -57,9 +57,9 @@ class Archive:
             record = self._advanced(record) if record and self._has_taken_over else self._take_over(record)
             archive_record.write(self._instance, record)
             self._has_taken_over = True
-            is_in_the_way = self._archiver.failed > before.failed and self._is_inherited(last_failed)
-            if is_in_the_way:
-                self._pass_over(last_failed, record)
+        is_in_the_way = self._archiver.failed > before.failed and self._is_inherited(last_failed)
+        if is_in_the_way:
+            self._pass_over(last_failed, record)
         self._try_again()
         if is_in_the_way:  # This wakes the archiver, and gives it a file with which to show that the archive works.
             server.query(self._instance, "SELECT pg_reload_conf(), pg_switch_wal()")
@@ -70,18 +70,27 @@ class Archive:
             is_first_master = all(one.term in (0, own.term) for one in self._lineage) and not self._has_taken_over
             gap = "" if is_first_master else _gap(f"it is not known what was archived before timeline {own.number}")
             first = min(map(self._begin, filter(wal.is_segment, waiting(self._instance))), default=own.begin)
-            return Record(self._nodeid, own.number, self._floor(min(first, own.begin)), parent.number, gap)
+            until = self._floor(min(first, own.begin))
+            return Record(self._nodeid, own.number, until, parent.number, gap, missing_until=until if gap else 0)
         # The record's writer may have archived WAL, and a timeline, that this node has never received.
         fork = next((one for one in self._lineage if one.number > record.timeline), own)
-        until, history = min(record.wal_until, self._floor(fork.begin)), min(record.history_until, parent.number)
-        taken = Record(self._nodeid, own.number, until, history, record.gap)
-        if (record.nodeid, record.timeline) == (self._nodeid, parent.number):  # a restart: its own marks are true
+        until = min(record.wal_until, self._floor(fork.begin))
+        history = min(record.history_until, parent.number)
+        missing_until = min(record.missing_until, self._floor(fork.begin))
+        taken = Record(self._nodeid, own.number, until, history, record.gap, missing_until)
+        is_restart = (record.nodeid, record.timeline) == (self._nodeid, parent.number)
+        # Its own marks are true, but a segment that was set aside would pass for one that was archived and removed.
+        if is_restart and not self._has_set_aside(until):
             taken = self._advanced(taken)
         missing = self._queue_what_is_owed(taken)
         if missing:
             why = f"the WAL from {missing[0]} to {missing[-1]} was no longer on the new master"
-            return taken._replace(gap=_gap(why))
+            end = self._begin(missing[-1]) + self._archiver.segment_size
+            return taken._replace(gap=_gap(why), missing_until=max(missing_until, end))
         return taken
+
+    def _has_set_aside(self, from_lsn: int) -> bool:
+        return any(self._begin(name) >= from_lsn for name in unarchived.names(self._instance) if wal.is_segment(name))
 
     def _queue_what_is_owed(self, record: Record) -> list[str]:
         """Return the segments that this node no longer has."""
@@ -128,9 +137,12 @@ class Archive:
             self._mark(name, "ready").unlink(missing_ok=True)
             return
         is_owed = name.endswith(".history") and int(name[:8], 16) > record.history_until
-        if is_owed or (wal.is_segment(name) and self._begin(name) >= record.wal_until):
+        is_owed = is_owed or (wal.is_segment(name) and self._begin(name) >= record.wal_until)
+        if is_owed and not lookup.has_identical(self._instance, name):
+            unarchived.copy(self._instance, name)  # Once it is marked, a checkpoint can remove the last copy.
             gap = _gap(f"the archive refuses {name}, perhaps because it has that file")
-            archive_record.write(self._instance, record._replace(gap=gap))
+            with upstream.locked(self._instance):
+                archive_record.write(self._instance, record._replace(gap=gap))
         self._mark(name, "ready").rename(self._mark(name, "done"))
 
     def _try_again(self) -> None:
@@ -142,7 +154,7 @@ class Archive:
                 server.reload(self._instance)
 
     def _mark(self, name: str, state: str) -> Path:
-        return _marks(self._instance) / f"{name}.{state}"
+        return wal.archive_mark(self._instance, name, state)
 
     def _floor(self, lsn: int) -> int:
         return lsn - lsn % self._archiver.segment_size
@@ -151,10 +163,9 @@ class Archive:
         return wal.segment_begin(name, self._archiver.segment_size)
 
     def _name(self, begin: int) -> str:
-        """Return the segment that a recovery reads there: that of the newest timeline which has a part in it."""
+        """Return the segment that a recovery reads there."""
         size = self._archiver.segment_size
-        number = max(one.number for one in self._lineage if one.begin < begin + size)
-        return wal.segment_name(number, begin, size)
+        return wal.segment_name(timelines.owner(self._lineage, begin + size).number, begin, size)
 
 
 def _gap(why: str) -> str:

@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     from coroctl.recipes.postgresql.instance import Instance
 
 NAME = "coroctl-archive.json"
+UNKNOWN = 1 << 64
+"""The `missing_until` of a gap that an earlier release has recorded."""
 
 
 class Record(NamedTuple):
@@ -26,13 +28,22 @@ class Record(NamedTuple):
     """So is the history of every timeline up to this one."""
     gap: str = ""
     """What may be missing. It stays until an operator confirms the archive."""
+    missing_until: int = 0
+    """No segment from this location on was left out of the queue. A confirmation does not change that."""
 
 
 def read(instance: Instance) -> Record | None:
     """Return None if there is no record, or a damaged one."""
+    return parse(files.read(instance.data / NAME))
+
+
+def parse(text: str) -> Record | None:
     try:
-        stored = json.loads(files.read(instance.data / NAME))
-        return Record._make([*(int(stored[name]) for name in Record._fields[:-1]), str(stored["gap"])])
+        stored = json.loads(text)
+        gap = str(stored["gap"])
+        missing_until = int(stored.get("missing_until", UNKNOWN if gap else 0))
+        numbers = (int(stored[name]) for name in ("nodeid", "timeline", "wal_until", "history_until"))
+        return Record._make([*numbers, gap, missing_until])
     except (ValueError, TypeError, KeyError):
         return None
 

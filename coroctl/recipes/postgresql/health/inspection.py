@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.recipes.postgresql import configuration, retention, server, upstream
 from coroctl.recipes.postgresql.access import tls
-from coroctl.recipes.postgresql.archiving import archive, archive_record, probation
+from coroctl.recipes.postgresql.archiving import archive, archive_record, probation, unarchived
 from coroctl.recipes.postgresql.health import data_scan, logins, pending_settings, room, trial_start
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
@@ -139,6 +139,7 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
         yield from _archive(instance, facts)
     elif known.master:
         yield from _beside_master(instance, facts, known.master, known.nodeid)
+    yield from _unarchived_wal(instance)
     yield from _rejoining(instance, facts, known)
 
 
@@ -234,6 +235,14 @@ def _archive(instance: Instance, facts: _Facts) -> Iterator[Finding]:
         elif waiting and archive.longest_wait_s(instance) > _ARCHIVED_WITHIN_S:
             why = ", because a new primary archives only once it can commit" if probation.lasts(instance) else ""
             yield Kind.ARCHIVE_STALLED, f"{waiting[0]} has been waiting for more than {_ARCHIVED_WITHIN_S} s{why}"
+
+
+def _unarchived_wal(instance: Instance) -> Iterator[Finding]:
+    """The files belong to the gap until an operator has confirmed the archive. Then they only take up space."""
+    if unarchived.names(instance):
+        record = archive_record.read(instance)
+        kind = Kind.ARCHIVE_GAP if record and record.gap else Kind.FORMER_DATA
+        yield kind, f"unarchived WAL is in {unarchived.folder(instance)}"
 
 
 def _beside_master(instance: Instance, facts: _Facts, master: Master, nodeid: int) -> Iterator[Finding]:

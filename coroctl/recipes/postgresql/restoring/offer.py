@@ -92,7 +92,8 @@ def _prepare(instance: Instance, restored: Instance, term: int) -> None:
     files.write(wal.history_file(restored, number), timelines.as_restored(tip.lineage, term))
     begin -= begin % int(restored.control_data()["Bytes per WAL segment"])
     record = archive_record.read(instance)
-    archive_record.write(restored, record and archive_record.Record(0, number, begin, number - 1, record.gap))
+    record = record and record._replace(nodeid=0, timeline=number, wal_until=begin, history_until=number - 1)
+    archive_record.write(restored, record)
 
 
 def _file(instance: Instance) -> Path:

@@ -86,8 +86,14 @@ def wait_archived(lab: Lab, master: str) -> None:
     until(lambda: sql(lab, master, question) == "t", 180, "the archive to catch up", every_s=1)
 
 
-def gap(lab: Lab, master: str) -> str:
-    return sql(lab, master, "SELECT pg_read_file('coroctl-archive.json')::json ->> 'gap'")
+def must_have_no_gap(lab: Lab, master: str) -> None:
+    """Fail on the alarm, and on what would raise it. Whether a gap is real shows in `rolled_forward`."""
+    gap = sql(lab, master, "SELECT pg_read_file('coroctl-archive.json')::json ->> 'gap'")
+    assert not gap, f"the archive may have a gap: {gap}"
+    for host in lab.plan.hosts:
+        assert not lab.run(host.name, "find", "/var/lib/postgresql", "-name", "*.unarchived"), host.name
+    verdict = lab.ask(master, "coroctl", "check").stdout
+    assert "may have a gap" not in verdict, verdict
 
 
 @contextmanager

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.application import COMMITS, DIRECT, IS_BALANCED, POOLED, Application
 from tests.checker.client import Client
@@ -158,10 +157,7 @@ def test_no_commit_is_lost_in_random_faults_and_a_backup_rolls_forward(lab: Lab,
         with application:
             strike(database, schedule, busy=True)
             backups.wait_archived(lab, database.master)
-            if gap := backups.gap(lab, database.master):
-                print(f"a new backup is due: {gap}")
-                until(lambda: gap in lab.ask(database.master, "coroctl", "check").stdout, 60, "its alarm", every_s=2)
-                backups.take(lab, database.master)
+            backups.must_have_no_gap(lab, database.master)
             application.wait_commits()
     for route in (DIRECT, POOLED):
         print(f"pgbench, {route.name}: {sum(one.commits for one in application.runs if one.route is route)} commits")
@@ -169,6 +165,7 @@ def test_no_commit_is_lost_in_random_faults_and_a_backup_rolls_forward(lab: Lab,
     must_all_have_every_row(database)
     must_have_every_commit(database, application, database.master)
     backups.wait_archived(lab, database.master)
+    backups.must_have_no_gap(lab, database.master)
     with backups.rolled_forward(lab, database.master):
         must_have_every_commit(database, application, database.master, backups.PORT)
     print(f"megabytes between a checkpoint's redo location and its record: {sorted(set(database.checkpoint_spans_mb))}")
