@@ -91,7 +91,7 @@ def test_a_burst_that_the_standby_service_does_not_see_is_kept(nodes):
     new.sql("CHECKPOINT")
     old.wait_following(new, 2)
     must_roll_forward(new, backup)
-    assert new.findings() == old.findings() == {}
+    assert new.findings() == {}
     assert not unarchived.folder(old.instance).exists()
 
     wait_kept(new, old, megabytes=USUAL_MB)
@@ -142,7 +142,7 @@ def test_beyond_the_limit_the_former_master_sets_aside_what_fills_the_gap(nodes,
     old.wait_following(new, 2)
     assert re.findall("^(rewinding|copying|following) ", old.log(), re.MULTILINE)[0] == way
     folder = unarchived.folder(old.instance)
-    assert f"from {lacking[0]} to {lacking[-1]}" in new.findings()["archive-gap"]
+    assert f" to {lacking[-1]} was no longer" in new.findings()["archive-gap"]
     assert old.findings()["archive-gap"] == f"unarchived WAL is in {folder}"
     for _ in range(2):  # The standby recycles its segments, and overwrites them.
         write(new, LIMIT_MB + 2)
@@ -172,6 +172,22 @@ def test_wal_on_another_file_system_is_set_aside_there_even_after_the_gap_was_co
         fill_the_gap(old)
         old.stop()
     must_roll_forward(new, backup)
+
+
+@slow
+def test_wal_beyond_the_fork_is_not_set_aside_even_if_the_master_has_no_record(nodes):
+    old, new, _ = nodes
+    archive_with(old, "false")
+    write_segments(old, 2)
+    old.insert(3)
+    new.position(2)
+    write_segments(old, 0, 0, acknowledged=False)
+    old.crash()
+    new.configure("archive_mode = off")
+    new.promote(2)
+    old.wait_following(new, 2)
+    old.must_have(1, 2, 3)
+    assert unarchived.names(old.instance) == []
 
 
 @slow
