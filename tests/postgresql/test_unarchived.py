@@ -70,7 +70,7 @@ def fill_the_gap(node):
     [steps] = re.findall(r"```sh\n(cd /var/lib/postgresql/15/main.unarchived.*?)```", _PAGE.read_text(), re.DOTALL)
     steps = steps.replace("/var/lib/postgresql/15", str(node.folder)).replace("runuser -u postgres -- ", "")
     archive_with(node, REPEATABLE)
-    as_user("sh", "-c", re.sub(r'pgbackrest .* "\S+"', f'sh {node.folder}/archive.sh "$PWD/$file" "$file"', steps))
+    as_user("sh", "-c", re.sub(r'pgbackrest .*? "\S+"', f'sh {node.folder}/archive.sh "$PWD/$file" "$file"', steps))
 
 
 @slow
