@@ -55,7 +55,7 @@ ROWS = (
         "make them the same on all nodes: configuration files and ALTER SYSTEM are not replicated", takeover=DOUBTFUL),
     row("database.needs-restart", MINOR, "settings wait for a restart[: {detail}]",
         "restart one node at a time, the master last: systemctl restart coroctl-postgresql-standby on a standby,"
-        " or coroctl-postgresql on the master; a switchover does not apply them", takeover=UNAFFECTED),
+        " or coroctl-postgresql on the master; a promotion does not apply them", takeover=UNAFFECTED),
     row("database.upgrade-pending", MINOR, "the database was upgraded, and will be restarted[: {detail}]",
         "wait: corolistener restarts the standbys one at a time, and then the primary", takeover=PENDING),
     row("database.replay-lags", MINOR, "its queries see old data[: {detail}]",
