@@ -24,7 +24,6 @@ from tests.lab.recipes import page
 
 pytestmark = [pytest.mark.lab, pytest.mark.long(piece="packages"), pytest.mark.timeout(1800)]
 
-RELEASE = "cfa4e69a"
 RECIPE = "postgresql-replicated"
 UNITS = "cat /etc/systemd/system/coroctl-postgresql*.service"
 
@@ -37,10 +36,16 @@ def install(lab, name, program):
     lab.run(name, "sh", "-ec", exchange, where, timeout_s=WAIT_S)
 
 
+@pytest.fixture(params=["cfa4e69a", "4c0f8dc3"])
+def release(request):
+    return request.param
+
+
 @pytest.fixture
-def lab(make_lab, request, tmp_path):
+def lab(make_lab, request, tmp_path, release):
     """The earlier release has written the units, the keys in corosync.conf, the role and pg_hba.conf."""
-    program, made = unpack(RELEASE, tmp_path), make_lab(Wanted(service=RECIPE, token_ms=3000))
+    program = unpack(release, tmp_path)
+    made = make_lab(Wanted(service=RECIPE, token_ms=3000))
     for name in made.names:
         made.older.add(name)
         install(made, name, program)
@@ -49,10 +54,10 @@ def lab(make_lab, request, tmp_path):
     yield from diagnosed(made, request)
 
 
-def upgrade(database, name):
+def upgrade(database, name, release):
     """Do what the installer does. The recipe's units go on running the earlier code."""
     lab = database.lab
-    assert lab.snapshot(name)["program"] == version_of(RELEASE)
+    assert lab.snapshot(name)["program"] == version_of(release)
     install(lab, name, PROGRAM)
     lab.run(name, "sh", "-ec", "corolistener --check-config; systemctl restart corolistener", timeout_s=WAIT_S)
     lab.until(lambda: lab.snapshot(name).get("program") == __version__, WAIT_S, f"the new daemon of {name}")
@@ -75,20 +80,21 @@ def admitted(lab, name):
     return set(re.findall(r"(?m)^host\w* +\w+ +coroctl_replication +(\S+) +scram-sha-256", rules))
 
 
-def test_old_and_new_nodes_follow_each_other_and_end_with_a_promotion_in_place(lab):
+def test_old_and_new_nodes_follow_each_other_and_end_with_a_promotion_in_place(lab, release):
     with Client(lab.plan) as client, Writers(lab, client) as writers:
         database = Database(lab, writers, Random(0))  # noqa: S311
         database.wait_all_follow()
         beginning, first, (second, third) = Baseline(lab), database.master, database.standbys
         units = lab.run(first, "sh", "-c", UNITS)
-        assert admitted(lab, first) == {"all"}
+        if release == "cfa4e69a":  # Later releases narrow the rules themselves.
+            assert admitted(lab, first) == {"all"}
 
-        upgrade(database, second)
+        upgrade(database, second, release)
         move_to(database, second)  # The new service succeeds an old standby service, and two old nodes follow it.
         move_to(database, first)  # A new standby follows an old master.
-        upgrade(database, third)
+        upgrade(database, third, release)
         restart_standby(database, third)
-        upgrade(database, first)
+        upgrade(database, first, release)
         assert database.master != first
 
         addresses = {f"{node.addresses[0]}/32" for node in lab.plan.nodes}
