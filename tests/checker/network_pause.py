@@ -9,7 +9,7 @@ from threading import Event
 from typing import TYPE_CHECKING
 
 from coroctl.errors import LabError
-from coroctl.lab.host import network
+from coroctl.lab.host.run import run
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -19,26 +19,36 @@ if TYPE_CHECKING:
 AFTERMATH_S = 10
 """A pause can end the primary this long after the network is back, for example when corosync's consensus times out."""
 _ANSWER_S = 60
+_PAUSE = """\
+table bridge {table} {{
+  set paused {{ type ifname; flags timeout; elements = {{ {elements} }} }}
+  chain pause {{
+    type filter hook forward priority 0
+    iifname @paused drop
+    oifname @paused drop
+  }}
+}}
+"""
+"""The kernel ends the pause. On a busy host, a second command would come seconds late."""
 _COMMIT = "SELECT pg_backend_pid() FROM pg_current_xact_id(), pg_logical_emit_message(true, 'pause', '');\n"
 """It writes WAL, so only a primary answers, and only together with its synchronous standby."""
 
 
 def session_survives(lab: Lab, command: Sequence[str], names: Sequence[str], seconds: float) -> bool:
-    """Drop all frames of each of these nodes for at least that long, while the session of `command` tries to commit.
+    """Drop all frames of each of these nodes for that long, while the session of `command` tries to commit.
 
     Return True if that commit succeeds, and another one some time later. The nodes keep their carrier.
     """
-    groups = tuple(lab.plan.ports(lab.plan.node(name)) for name in names)
-    cuts = network.ruleset(lab.plan.table, network.Faults(isolated_in=groups, isolated_out=groups))
+    ports = (port for name in names for port in lab.plan.ports(lab.plan.node(name)))
+    elements = ", ".join(f'"{port}" timeout {seconds * 1000:.0f}ms' for port in ports)
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as session:
         try:
             _send(session)
             if not (backend := _answer(session)):
                 raise LabError("the session cannot commit before the pause")
-            subprocess.run(["nft", "-f", "-"], input=cuts, text=True, check=True)
+            run(["nft", "-f", "-"], stdin=_PAUSE.format(table=lab.plan.table, elements=elements))
             _send(session)
             Event().wait(seconds)
-            lab.heal()
             if _answer(session) != backend:
                 return False
             Event().wait(AFTERMATH_S)
@@ -46,6 +56,7 @@ def session_survives(lab: Lab, command: Sequence[str], names: Sequence[str], sec
             return _answer(session) == backend
         finally:
             session.kill()
+            lab.heal()
 
 
 def _send(session: subprocess.Popen[bytes]) -> None:
