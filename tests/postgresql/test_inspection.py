@@ -103,6 +103,11 @@ def test_a_limit_is_pending_where_a_restart_would_change_it(pair):
         node.wait_following(master, term)
 
     first, second = pair
+    for statement in ("SET wal_level = logical", "RESET wal_level"):
+        loaded_at = first.sql("SELECT pg_conf_load_time()")
+        first.sql(f"ALTER SYSTEM {statement}")
+        first.sql("SELECT pg_reload_conf()")
+        until(lambda before=loaded_at: first.sql("SELECT pg_conf_load_time()") != before, WAIT_S, "a reload")
     for node in pair:
         node.configure("max_connections = 9")
     assert pending() == ["max_connections", None]

@@ -77,6 +77,8 @@ def test_an_old_server_is_reported_promoted_and_restarted_without_a_replay(progr
     standby.wait_following(successor, 2)
     successor.insert(3)
     successor.must_have(1, 2, 3)
+    successor.sql("ALTER ROLE CURRENT_USER SET session_preload_libraries = plpgsql")
+    successor.wait_status(0)
 
 
 @pytest.mark.parametrize("name", ["lock", "lock-frontend"])

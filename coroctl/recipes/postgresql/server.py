@@ -91,10 +91,15 @@ def long_session(instance: Instance) -> str:
     return SESSION.replace("-c", "-c transaction_timeout=0 -c", 1) if has_limit else SESSION
 
 
+def _local_session(instance: Instance) -> str:
+    """After a package upgrade, the running server may be unable to load a library. Only a superuser can skip it."""
+    return long_session(instance).replace("-c", "-c session_preload_libraries= -c", 1)
+
+
 def query(instance: Instance, statements: str, database: str = "postgres") -> str:
     """Run SQL that can be repeated on the local server, as its superuser. Return the rows, or raise PostgresError."""
     name = database.replace("\\", "\\\\").replace("'", "\\'")
-    options, target = (*PSQL, *socket_options(instance)), f"--dbname=dbname='{name}' {long_session(instance)}"
+    options, target = (*PSQL, *socket_options(instance)), f"--dbname=dbname='{name}' {_local_session(instance)}"
     try:
         return instance.run("psql", *options, target, given=statements)
     except NoConnection:  # Clients that log in as superusers can use up the reserved connections, too.

@@ -52,7 +52,8 @@ class Dpkg:
         if answer.returncode > 1:  # 1 means that a pattern matches no package.
             raise PostgresError(f"dpkg-query fails: {' '.join(answer.stderr.split())}")
         if unfinished := _UNFINISHED.findall(answer.stdout):
-            raise PostgresError(f"dpkg has not finished with {listed(unfinished, 3)}: run dpkg --configure -a")
+            remedy = "run dpkg --configure -a, or reinstall"
+            raise PostgresError(f"dpkg has not finished with {listed(unfinished, 3)}: {remedy}")
 
 
 def _is_held(lock: int) -> bool:

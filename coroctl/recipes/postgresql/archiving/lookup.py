@@ -13,6 +13,8 @@ from coroctl.recipes.postgresql import configuration, server
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 _LIMIT_S = 10
+_NO_RESTARTPOINT = "0" * 24
+"""A command may delete the files before this one, so it is lower than any name."""
 
 
 def has_identical(instance: Instance, name: str) -> bool:
@@ -21,8 +23,8 @@ def has_identical(instance: Instance, name: str) -> bool:
     try:
         fetched.unlink(missing_ok=True)
         if template := configuration.users_setting(instance, "restore_command"):
-            values = {"%f": name, "%p": str(fetched), "%%": "%"}
-            command = re.sub("%[fp%]", lambda found: values[found[0]], template)
+            values = {"%f": name, "%p": str(fetched), "%r": _NO_RESTARTPOINT, "%%": "%"}
+            command = re.sub("%[fpr%]", lambda found: values[found[0]], template)
             return _succeeds(instance, command) and filecmp.cmp(fetched, instance.wal / name, shallow=False)
     except (PostgresError, OSError, subprocess.TimeoutExpired) as error:
         print(f"restore_command cannot fetch {name}: {error}", flush=True)

@@ -13,9 +13,13 @@ if TYPE_CHECKING:
 _CANDIDATES = """\
 SELECT count(*) FROM pg_file_settings;
 SELECT coalesce(json_object_agg(name, setting), '{}') FROM pg_settings
-WHERE pending_restart OR (source = 'command line' AND name ~ '^max_');
+WHERE (pending_restart AND (source = 'configuration file' OR name IN (SELECT lower(name) FROM pg_file_settings)))
+    OR (source = 'command line' AND name ~ '^max_');
 """
-"""Reading pg_file_settings sets pending_restart in this session, as a reload would. Borrowed limits are arguments."""
+"""Reading pg_file_settings sets pending_restart in this session, as a reload would. Borrowed limits are arguments.
+
+PostgreSQL keeps that flag for a setting that was added, reloaded and removed again, although nothing is pending.
+"""
 
 
 def find(instance: Instance, *, is_primary: bool) -> list[str]:
