@@ -111,6 +111,8 @@ class ManagedResource(NamedTuple):
     factors: tuple[Factor, ...] = ()
     attributes: tuple[str, ...] = ()
     """The node attributes that its placement depends on; ``#health`` stands for all of that kind."""
+    home: str = ""
+    """The node to which Proxmox VE moves the guest back when that node's maintenance ends."""
 
     @property
     def is_down(self) -> bool:

@@ -126,7 +126,8 @@ def _requests(text: str) -> dict[str, str]:
 def _guest(name: str, service: Json, request: str, gone: set[str], *, is_stale: bool) -> ManagedResource:
     """Return a guest. `service`: the HA master's entry, empty if it has none. `gone`: the nodes that have failed."""
     word, node = service.get("state", ""), service.get("node", "")
-    guest, here = ManagedResource(name, name.partition(":")[0], "starting"), (node,) if node else ()
+    guest = ManagedResource(name, name.partition(":")[0], "starting", home=service.get("maintenance_node") or "")
+    here = (node,) if node else ()
     if request == "ignored":
         return guest._replace(state="unmanaged")
     if word == "error":
@@ -179,6 +180,8 @@ def _state(files: Files, name: str, word: str, services: Json, member: Json) -> 
     if own.get("mode") in ("shutdown", "restart", "maintenance"):
         return str(own["mode"])
     state: str = own.get("state", "unknown")
+    if state == "maintenance":  # After a cancelled maintenance, the LRM keeps this state as long as it has guests.
+        return "active"
     if state == "wait_for_agent_lock":
         # The target of a migration is not late before the guest has arrived.
         here = [one for one in services.values() if one.get("node") == name and one.get("state") not in _INACTIVE]
