@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import select
 import subprocess
-from contextlib import suppress
+from contextlib import ExitStack, suppress
+from functools import partial
 from threading import Event
 from typing import TYPE_CHECKING
 
-from coroctl.errors import LabError
-from coroctl.lab.host.run import run
+from coroctl.lab.host.run import run, until
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -41,22 +41,27 @@ def session_survives(lab: Lab, command: Sequence[str], names: Sequence[str], sec
     """
     ports = (port for name in names for port in lab.plan.ports(lab.plan.node(name)))
     elements = ", ".join(f'"{port}" timeout {seconds * 1000:.0f}ms' for port in ports)
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as session:
-        try:
-            _send(session)
-            if not (backend := _answer(session)):
-                raise LabError("the session cannot commit before the pause")
-            run(["nft", "-f", "-"], stdin=_PAUSE.format(table=lab.plan.table, elements=elements))
-            _send(session)
-            Event().wait(seconds)
-            if _answer(session) != backend:
-                return False
-            Event().wait(AFTERMATH_S)
-            _send(session)
-            return _answer(session) == backend
-        finally:
-            session.kill()
-            lab.heal()
+    with ExitStack() as stack:
+        stack.callback(lab.heal)
+        # Under load, other clients may hold all connection slots for a moment.
+        session, backend = until(partial(_committing_session, stack, command), _ANSWER_S, "a session that commits")
+        run(["nft", "-f", "-"], stdin=_PAUSE.format(table=lab.plan.table, elements=elements))
+        _send(session)
+        Event().wait(seconds)
+        if _answer(session) != backend:
+            return False
+        Event().wait(AFTERMATH_S)
+        _send(session)
+        return _answer(session) == backend
+
+
+def _committing_session(stack: ExitStack, command: Sequence[str]) -> tuple[subprocess.Popen[bytes], bytes] | None:
+    """Return a session that has committed once, and its backend. The session ends with `stack`."""
+    session = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0))
+    stack.callback(session.kill)
+    _send(session)
+    backend = _answer(session)
+    return (session, backend) if backend else None
 
 
 def _send(session: subprocess.Popen[bytes]) -> None:
