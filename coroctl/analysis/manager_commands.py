@@ -1,4 +1,7 @@
-"""Build the commands of Pacemaker and Proxmox VE that apply to a node or a resource, for a person to run. Pure."""
+"""Build the commands of Pacemaker and Proxmox VE that apply to a node or a resource. Pure.
+
+coroctl itself runs only those of `to_drain`. The others are for a person to run.
+"""
 
 from __future__ import annotations
 
@@ -33,9 +36,12 @@ class _Verb(NamedTuple):
 _STANDBY: Final = _Verb(
     "Standby", "move all resources off {}",
     "crm_attribute --node {} --name standby --update on", "pcs node standby {}", "crm node standby {}")
+_UNTIL_REBOOT: Final = "crm_attribute --node {0} --name standby --delete --lifetime reboot"
+"""Ends a standby that was set until the next reboot. The other commands would succeed, and leave that in force."""
 _END_STANDBY: Final = _Verb(
     "End standby", "let {} run resources again",
-    "crm_attribute --node {} --name standby --delete", "pcs node unstandby {}", "crm node online {}")
+    f"crm_attribute --node {{0}} --name standby --delete && {_UNTIL_REBOOT}",
+    f"pcs node unstandby {{0}} && {_UNTIL_REBOOT}", f"crm node online {{0}} && {_UNTIL_REBOOT}")
 _MAINTENANCE: Final = _Verb(
     "Maintenance", "leave resources on {}, unmanaged",
     "crm_attribute --node {} --name maintenance --update on", "pcs node maintenance {}", "crm node maintenance {}")
@@ -73,6 +79,15 @@ def to_empty(snapshot: Snapshot, nodes: Iterable[NodeId]) -> list[Command]:
         return []
     verbs = (pair for node in nodes for pair in _node_verbs(manager, node))
     return [_command(manager, verb, name) for verb, name in verbs if verb in (_STANDBY, _HA_MAINTENANCE)]
+
+
+def to_drain(manager: Manager, name: str, *, ends: bool = False) -> list[tuple[str, ...]]:
+    """Return the words of the commands that drain a node, or end that. `drain` in node.sh accepts only these."""
+    if manager.name == "Pacemaker":
+        verb = _END_STANDBY if ends else _STANDBY
+    else:
+        verb = _HA_END_MAINTENANCE if ends else _HA_MAINTENANCE
+    return [tuple(part.format(name) for part in line.split()) for line in verb.plain.split(" && ")]
 
 
 def for_node(manager: Manager, node: NodeId) -> list[Command]:

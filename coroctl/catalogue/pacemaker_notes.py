@@ -8,6 +8,7 @@ SENTENCES: Final = {
     "actions-succeed": "every stop, start and fencing that Pacemaker plans succeeds",
     "fenced-by-pacemaker": "Pacemaker fences {name}",
     "promoted": "{name} is promoted on {host}",
+    "starts": "{name} is started on {host}",
     "runs-on-remote": "{name} is restarted on {host}",
     "fewer-instances": "{name} keeps running with {left:count instance}",
     "fence-device-stops": "the fence device {name} stops",

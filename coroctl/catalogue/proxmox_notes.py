@@ -34,6 +34,8 @@ SENTENCES: Final = {
     "guest-unread": "the configuration of {names:names} cannot be read",
     "storage-unknown": "storage.cfg does not say whether {detail}, used by {names:names}, is shared",
     "disks-copied": "the disks of {names:names} on {detail} must be copied, which can take long or fail",
+    "rule-unknown": "the HA rule {detail}, which applies to {names:names}, is of a kind that coroctl does not know",
+    "stays": "{names:names} {names:verb stays/stay} on {node:node}: {why}",
     "guests-unknown": "it is not known whether {names:names} {names:verb runs/run}",
     "not-moved-yet": "its node is in maintenance mode, but HA has not moved it",
     "ceph": "Ceph is configured, and was not examined[: {why}]",

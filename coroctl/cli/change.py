@@ -104,10 +104,15 @@ def way_of(args: argparse.Namespace) -> tuple[Changes, Snapshot]:
     return RemoteChanges(lambda: host, args.asked_by), host.answer.snapshot or chosen.snapshot(examines=False)
 
 
-def insist_writable(args: argparse.Namespace) -> None:
-    """Raise Rejected if the user's config.toml forbids changes to the cluster."""
+def is_forbidden(args: argparse.Namespace) -> bool:
+    """Return True if the user's config.toml forbids changes to the cluster."""
     listed = target.of(args).listed
-    if listed is not None and listed.read_only and not args.dry_run:
+    return listed is not None and listed.read_only and not args.dry_run
+
+
+def insist_writable(args: argparse.Namespace) -> None:
+    """Raise Rejected if the change `is_forbidden`."""
+    if is_forbidden(args) and (listed := target.of(args).listed):
         raise Rejected("refused", f"cluster {listed.name} is read-only in config.toml")
 
 
@@ -269,6 +274,7 @@ def _as_json(preflight_result: PreflightResult, report: Report | None) -> Json:
             "missing": report.missing,
             "took_ms": round(report.took_s * 1000),
             "nodes": [node._asdict() for node in report.nodes],
+            **({"ok_to_stop": report.ok_to_stop} if report.ok_to_stop else {}),
             **(_of_drill(report) if report.trials else {}),
         },
     }

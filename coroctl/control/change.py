@@ -70,6 +70,8 @@ class Report(NamedTuple):
     """The result for each node, if the change was a drill."""
     tested: tuple[Aspect, ...] = ()
     advice: str = ""
+    ok_to_stop: str = ""
+    """yes, no or unknown, after a node of Pacemaker or Proxmox VE was drained."""
 
     @property
     def master(self) -> str:

@@ -19,6 +19,7 @@ from coroctl.analysis.vms import VmList
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.changes import OF_A_PAUSE
+from coroctl.control.access.interface import CommandResult
 from coroctl.control.change import Report, Step, follow
 from coroctl.control.drill.values import Probe
 from coroctl.control.maintenance.claim import Standing, bid_of
@@ -196,6 +197,9 @@ class Simulated:
             masters, hears = [node for node in states if states[node].role_change.serving], self._cluster.network.hears
             served = {node: any(hears(node, one) for one in masters) for node in states if node not in masters}
         return {"probes": [Probe(node, ok, "" if ok else "no answer")._asdict() for node, ok in served.items()]}
+
+    def run_manager_command(self, snapshot: Snapshot, words: Sequence[str]) -> CommandResult:  # noqa: ARG002
+        return CommandResult(127, f"the simulated cluster has no {words[0]}")
 
     def record_drill(self, node: NodeId, failure: str) -> None:
         """A simulated node fails a drill only through a fault, which has an alarm of its own."""

@@ -125,6 +125,11 @@ class ManagedResource(NamedTuple):
         return self.is_down or self.state in ("multiple", "blocked")
 
     @property
+    def is_under_way(self) -> bool:
+        """Whether the cluster manager is starting, stopping or moving it."""
+        return self.state in ("starting", "stopping", "moving") or self.cause == "start-failed"
+
+    @property
     def unpromoted(self) -> tuple[str, ...]:
         return tuple(name for name in self.nodes if name not in self.promoted)
 

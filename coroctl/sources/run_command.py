@@ -18,9 +18,18 @@ class ProgramSilent(ProgramFailed):
 
 def output(argv: Sequence[str], timeout_s: float, *, good_codes: tuple[int, ...] = (0,)) -> str:
     """Return the program's stdout. Raises ProgramFailed with the last line of stderr, or ProgramSilent."""
+    ended = run(argv, timeout_s)
+    if ended.returncode not in good_codes:
+        said = ended.stderr.strip().splitlines() or [f"exit code {ended.returncode}"]
+        raise ProgramFailed(f"{argv[0]}: {said[-1]}")
+    return ended.stdout
+
+
+def run(argv: Sequence[str], timeout_s: float) -> subprocess.CompletedProcess[str]:
+    """Return how the program has ended. Raises ProgramFailed if it cannot be started, or ProgramSilent."""
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:
-        ended = subprocess.run(
+        return subprocess.run(
             list(argv),
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -36,7 +45,3 @@ def output(argv: Sequence[str], timeout_s: float, *, good_codes: tuple[int, ...]
         raise ProgramFailed(f"{argv[0]}: {error.strerror}") from error
     except subprocess.TimeoutExpired:
         raise ProgramSilent(f"{argv[0]} did not answer in {timeout_s:.1f} s") from None
-    if ended.returncode not in good_codes:
-        said = ended.stderr.strip().splitlines() or [f"exit code {ended.returncode}"]
-        raise ProgramFailed(f"{argv[0]}: {said[-1]}")
-    return ended.stdout

@@ -76,7 +76,7 @@ class Cib:
 
     def apply(self, *words: str) -> None:
         """Have crm_simulate change the file, and date all that has happened back."""
-        self._run("crm_simulate", "--xml-file", str(self.file), f"--save-output={self.file}", *words)
+        self.run("crm_simulate", "--xml-file", str(self.file), f"--save-output={self.file}", *words)
         text = re.sub(r' cib-last-written="[^"]*"', "", self.file.read_text())
         self.file.write_text(re.sub(r'last-rc-change="\d+"', f'last-rc-change="{STARTED}"', text))
 
@@ -97,7 +97,7 @@ class Cib:
         return self._script('simulate "$@"', *events)
 
     def _script(self, command: str, *words: str) -> str:
-        return self._run("sh", "-c", f"{_FROM_NODE_SH}\n{_SCRIPT}\n{command}", "sh", *words)
+        return self.run("sh", "-c", f"{_FROM_NODE_SH}\n{_SCRIPT}\n{command}", "sh", *words)
 
-    def _run(self, *words: str) -> str:
+    def run(self, *words: str) -> str:
         return subprocess.check_output(words, env={"PATH": PATH, "CIB_file": str(self.file), "TZ": "JST-9"}, text=True)

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from coroctl.model import Manager, Mastership, Node, NodeId, Snapshot, View
 
 _LEAVING: Final = ("shutdown", "restart")
-_UNDER_WAY: Final = ("starting", "stopping", "moving")
 _COSTS_QUORUM: Final = ("qnetd-stops", "ffsplit-minority", "no-device-vote", "tie-lost")
 
 
@@ -58,7 +57,7 @@ def answer(snapshot: Snapshot, forecast: Forecast) -> Answer:
     asked, counted = forecast.question, count(snapshot, forecast.question)
     effects = _unique((*counted.effects, *forecast.effects))
     assumptions = _unique(forecast.assumptions)
-    obstacles = [*_quorum_obstacles(snapshot, asked, effects), *_losses(forecast), *_unfinished(snapshot, asked)]
+    obstacles = [*quorum_obstacles(snapshot, asked, effects), *_losses(forecast), *_unfinished(snapshot, asked)]
     if snapshot.mastership is not None:
         obstacles += _corolistener_obstacles(snapshot, snapshot.mastership, asked)
     obstacles += [note for note in assumptions if note.code in ("vms-moving", "vms-stopping")]
@@ -76,7 +75,7 @@ def answer(snapshot: Snapshot, forecast: Forecast) -> Answer:
         reasons = tie or (Note("quorum-kept", no_quorum(votes).fields),)
     if forecast.next_failure is not None and forecast.next_failure.fatal:
         effects = (*effects, Note("no-reserve", {"nodes": forecast.next_failure.fatal}))
-    changes = _unique(note for note in (*_interruptions(snapshot, forecast), *effects) if note not in reasons)
+    changes = _unique(note for note in (*interruptions(snapshot, forecast), *effects) if note not in reasons)
     causes = [note.fields["why"] if note.code == "stay-down" else note for note in (*reasons, *changes)]
     about = {"nodes": asked.stopped, "name": named(snapshot, asked.stopped[0]) if len(asked.stopped) == 1 else "NODE"}
     steps = _unique(Note(ADVICE[note.code], about) for note in causes if note.code in ADVICE)
@@ -125,7 +124,8 @@ def _online(snapshot: Snapshot) -> list[Node]:
     return [node for node in snapshot.nodes if node.status is NodeStatus.JOINED]
 
 
-def _quorum_obstacles(snapshot: Snapshot, asked: Question, effects: tuple[Note, ...]) -> Iterator[Note]:
+def quorum_obstacles(snapshot: Snapshot, asked: Question, effects: tuple[Note, ...] = ()) -> Iterator[Note]:
+    """Yield why the votes do not allow the stop. `effects`: those of its forecast, which may explain that."""
     votes = votes_after(snapshot, asked)
     yield from (note for note in effects if note.code == "no-link")
     if snapshot.quorate is False:
@@ -186,7 +186,7 @@ def _manager_obstacles(manager: Manager, asked: Question) -> Iterator[Note]:
         yield Note("recovery-in-progress", {"nodes": unsettled})
     if going := [one.node for one in manager.nodes if one.state in _LEAVING and one.node not in asked.gone]:
         yield Note("other-shutdown", {"nodes": going})
-    if busy := [one.name for one in manager.resources if one.state in _UNDER_WAY or one.cause == "start-failed"]:
+    if busy := [one.name for one in manager.resources if one.is_under_way]:
         yield Note("transition", {"names": busy})
     if twice := [one.name for one in manager.resources if one.state == "multiple"]:
         yield Note("too-many-copies", {"names": twice})
@@ -233,7 +233,8 @@ def _is_silent(view: View) -> bool:
     return view.availability is None and (view.problem is None or view.problem.code in NO_CONTACT)
 
 
-def _interruptions(snapshot: Snapshot, forecast: Forecast) -> Iterator[Note]:
+def interruptions(snapshot: Snapshot, forecast: Forecast) -> Iterator[Note]:
+    """Yield what is taken over, and by which node."""
     service = forecast.service
     has_failed = any(note.code == "successor-failed" for note in forecast.unknowns)
     if service is not None and service.after not in (None, service.before) and not has_failed:

@@ -48,6 +48,7 @@ class _Event(NamedTuple):
     ids: dict[str, NodeId]
     lost: set[str]
     stopped: set[str]
+    """Those that are shut down, or put in standby."""
     locked: set[str]
     """Those for which shutdown-lock reserves their resources."""
     unfenced: set[str]
@@ -63,6 +64,8 @@ def arguments(manager: Manager, question: Question, *, quorate: bool) -> list[st
         for one in manager.nodes
         if one.node in question.gone and one.state != "offline"
     ]
+    events += [f"--standby={node.name}" for node in manager.nodes if node.node in question.suspended]
+    events += [f"--online={node.name}" for node in manager.nodes if node.node in question.resumed]
     return events if quorate else [*events, "--quorum=false"]
 
 
@@ -79,7 +82,8 @@ def reaction(manager: Manager, question: Question, output: str) -> Reaction:
     targets = [found[2] for line in lines if (found := _FENCE.match(line)) and found[1] != "on"]
     unfenced = {name for code, name in manager.problems if code in UNFENCEABLE and name in targets}
     locked = stopped if _SHUTDOWN_LOCK.search(output) else set()
-    event = _Event(ids, lost, stopped - lost, locked, unfenced, set(_FAILED_FOR_GOOD.findall(status)))
+    in_standby = {name for name in ids if ids[name] in question.suspended}
+    event = _Event(ids, lost, (stopped | in_standby) - lost, locked, unfenced, set(_FAILED_FOR_GOOD.findall(status)))
     by_resource: dict[str, list[Step]] = {}
     for step in steps:
         by_resource.setdefault(step.resource, []).append(step)
@@ -89,6 +93,10 @@ def reaction(manager: Manager, question: Question, output: str) -> Reaction:
         if row.nodes
         for one in _fate(row, steps if row.kind == "bundle" else by_resource.get(row.name, []), event)
     ]
+    if question.resumed:
+        inactive = {row.name for row in manager.resources if not row.nodes}
+        starts = (step for step in steps if step.resource in inactive and step.verb in ("Start", "Promote"))
+        results += [Note("starts", {"name": step.resource, "host": step.target}) for step in starts]
     fenced = [Note("fenced-by-pacemaker", {"name": name}) for name in targets if name not in unfenced]
     notes = [one for one in results if isinstance(one, Note)]
     return Reaction(
@@ -142,7 +150,9 @@ def _fate(row: ManagedResource, steps: list[Step], event: _Event) -> Iterator[Mo
         return
     restarted = [step.target for step in own if step.verb in _MOVES]
     for target in dict.fromkeys([*(node for node in after if node not in row.nodes), *restarted]):
-        if target in ids:
+        if target not in row.nodes and {*row.nodes} <= {*after}:
+            yield Note("starts", {"name": row.name, "host": target})
+        elif target in ids:
             yield Move(row.name, ids.get(target if target in row.nodes else source), ids[target], kind="resource")
         else:
             yield Note("runs-on-remote", {"name": row.name, "host": target})

@@ -29,19 +29,21 @@ def reaction(manager: Manager, ids: Mapping[str, NodeId], question: Question, vo
         for nodes in (question.lost, question.stopped, votes.members)
     )
     reset = set() if votes.quorate else (_armed(manager) & {*ids}) - lost - stopped
-    gone = lost | stopped | reset
+    drained = {name for name, node in ids.items() if node in question.suspended}
+    gone = lost | stopped | reset | drained
     others = {name: one for name, one in ha.usage.guests.items() if one.node in gone and name not in ha.guests}
     codes = {one.name: "ha-error" for one in manager.resources if one.cause == "error"}
     fates = [Fate(name, one.node, why=Note(codes.get(name, "no-ha"))) for name, one in others.items() if one.is_active]
     if votes.quorate:
-        fates += ha.fates(lost, stopped, left)
+        fates += ha.fates(lost, stopped | drained, left - drained, drains=bool(drained))
+        fates += (fate for name, node in ids.items() if node in question.resumed for fate in ha.returns(name))
     else:
         hit = (one for one in ha.guests.values() if one.nodes[0] in gone)
         fates += [Fate(one.name, one.nodes[0], why=Note("quorum-goes")) for one in hit]
     unknown = [name for name, one in others.items() if not one.word]
     unknown += [name for name, one in ha.usage.guests.items() if one.node not in ids and one.is_active]
     effects = [Note("watchdog-reset", {"nodes": sorted(ids[name] for name in reset)})] if reset else []
-    if any(fate.is_migration for fate in fates):
+    if question.stopped and any(fate.is_migration for fate in fates):
         effects.append(Note("policy-migrates"))
     return Reaction(
         tuple(_move(fate, ids) for fate in fates),

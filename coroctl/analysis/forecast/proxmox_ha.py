@@ -48,8 +48,14 @@ class Ha:
         self._is_inactive = bool({"disarmed", "no-master"} & dict(manager.problems).keys())
         self._rules, self._needs = Rules(texts), Needs(texts, manager.subsystems)
 
-    def fates(self, lost: Collection[str], stopped: Collection[str], left: Collection[str]) -> Iterator[Fate]:
-        """Place each guest on the allowed node with the fewest guests or, unless crs is basic, the most free memory."""
+    def fates(
+        self, lost: Collection[str], stopped: Collection[str], left: Collection[str], *, drains: bool = False
+    ) -> Iterator[Fate]:
+        """Place each guest on the allowed node with the fewest guests or, unless crs is basic, the most free memory.
+
+        `drains`: the nodes in `stopped` only enter maintenance mode, which migrates whatever the shutdown policy is.
+        """
+        migrates = drains or self.policy == "migrate"
         usable = {node for node in left if self._states.get(node) in (*_READY, *_BROKEN)}
         gone, free = {*lost, *stopped}, dict(self.usage.free)
         places = {name: one.nodes[0] for name, one in self.guests.items() if one.nodes[0] not in gone}
@@ -58,9 +64,13 @@ class Ha:
         for name in sorted(self.guests.keys() - places.keys()):
             guest = self.guests[name]
             source, allowed = guest.nodes[0], self._rules.allowed(name, usable, places)
-            journey = Journey(name, source, frozenset(allowed), source not in lost and self.policy == "migrate")
-            notes = (*self._refusals(guest, allowed, is_clean=source not in lost), *self._needs.notes(journey))
-            if why := next((note for note in notes if note.code not in (*DOUBTS, *REMARKS)), None):
+            journey = Journey(name, source, frozenset(allowed), source not in lost and migrates)
+            notes = (
+                *self._refusals(guest, allowed, is_clean=source not in lost, drains=drains),
+                *self._needs.notes(journey),
+                *(Note("rule-unknown", {"detail": rule}) for rule in self._rules.unknown(name)),
+            )
+            if why := _obstacle(notes):
                 yield Fate(name, source, why=why)
                 continue
             by_memory = self.scheduler != "basic" and allowed <= free.keys()
@@ -73,22 +83,35 @@ class Ha:
                 free[target] -= status.memory
             yield Fate(name, source, target, None, journey.is_migration, notes)
 
-    def _refusals(self, guest: ManagedResource, allowed: set[str], *, is_clean: bool) -> Iterator[Note]:
+    def returns(self, node: str) -> Iterator[Fate]:
+        """Yield the guests that HA moves back when the node's maintenance ends."""
+        for name, guest in self.guests.items():
+            source = guest.nodes[0]
+            if guest.home == node and source != node:
+                notes = tuple(self._needs.notes(Journey(name, source, frozenset({node}), is_migration=True)))
+                why = _obstacle(notes)
+                yield Fate(name, source, why=why) if why else Fate(name, source, node, None, True, notes)
+
+    def _refusals(self, guest: ManagedResource, allowed: set[str], *, is_clean: bool, drains: bool) -> Iterator[Note]:
         state = self._states.get(guest.nodes[0])
         if self._is_inactive:
             yield Note("ha-inactive")
         elif guest.cause == "frozen":
             yield Note("guest-frozen")
-        elif is_clean and state == "maintenance":
+        elif is_clean and not drains and state == "maintenance":
             yield Note("not-moved-yet")
         elif is_clean and state in _BROKEN:
             yield Note("no-ha-agent", {"detail": guest.nodes[0]})
-        elif is_clean and self.policy not in ("migrate", "failover"):
+        elif is_clean and not drains and self.policy not in ("migrate", "failover"):
             yield Note("policy-freezes", {"policy": self.policy})
         elif not allowed:
             yield Note("no-allowed-node")
         elif broken := sorted(node for node in allowed if self._states[node] in _BROKEN):
             yield Note("no-ha-agent", {"detail": listed(broken)})
+
+
+def _obstacle(notes: Iterable[Note]) -> Note | None:
+    return next((note for note in notes if note.code not in (*DOUBTS, *REMARKS)), None)
 
 
 def gathered(fates: Iterable[Fate], codes: Collection[str]) -> list[Note]:

@@ -29,7 +29,14 @@ if TYPE_CHECKING:
     from coroctl.analysis.forecast.proxmox_files import Texts
     from coroctl.model import Subsystem
 
-DOUBTS: Final = ("guest-unread", "storage-unknown", "disks-copied", "replication-fails", "vnc-clipboard")
+DOUBTS: Final = (
+    "guest-unread",
+    "storage-unknown",
+    "disks-copied",
+    "replication-fails",
+    "vnc-clipboard",
+    "rule-unknown",
+)
 """The notes after which it is not known whether the guest arrives."""
 REMARKS: Final = ("from-replica",)
 """The notes that are no obstacle."""

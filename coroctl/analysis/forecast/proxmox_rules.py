@@ -13,7 +13,8 @@ if TYPE_CHECKING:
 
 _TOGETHER: Final = ("resource-affinity", "positive")
 _APART: Final = ("resource-affinity", "negative")
-_KNOWN: Final = (_TOGETHER, _APART, ("node-affinity", "positive"), ("group", "positive"))
+_AWAY: Final = ("node-affinity", "negative")
+_OF_NODES: Final = (("node-affinity", "positive"), _AWAY, ("group", "positive"))
 
 
 class Rules:
@@ -28,19 +29,19 @@ class Rules:
                 self._by_guest.setdefault(f"{guest.kind}:{number_of(guest.name)}", []).append(group)
 
     def allowed(self, name: str, usable: set[str], places: Mapping[str, str]) -> set[str]:
-        """Return the allowed nodes of the highest priority. Raises ValueError for an unknown kind of rule."""
+        """Return the allowed nodes of the highest priority, apart from the rules that are `unknown`."""
         family, rules = self._shared(name)
         allowed = set(usable)
-        for one in rules:
-            if one.kind != "resource-affinity":
-                ranks = {} if one.is_on("strict") or one.is_on("restricted") else dict.fromkeys(allowed, -1)
-                listed = (word.partition(":") for word in one.words("nodes"))
-                ranks |= {node: int(rank or 0) for node, _, rank in listed if node in allowed}
-                best = max(ranks.values(), default=0)
-                allowed = {node for node, rank in ranks.items() if rank == best}
+        for rule in rules:
+            if _kind(rule) in _OF_NODES:
+                allowed = _preferred(rule, allowed)
         apart = {other for one in rules if _kind(one) == _APART for other in one.words("resources")} - family
         allowed -= {places[other] for other in apart if other in places}
         return allowed & {places[other] for other in family if other in places} or allowed
+
+    def unknown(self, name: str) -> list[str]:
+        """Return the names of the guest's rules that are of an unknown kind."""
+        return [rule.name for rule in self._shared(name)[1] if _kind(rule) not in (_TOGETHER, _APART, *_OF_NODES)]
 
     def _shared(self, name: str) -> tuple[set[str], list[Section]]:
         """Return the guests that are kept together with this one, also through others, and their rules."""
@@ -48,12 +49,20 @@ class Rules:
         rules: list[Section] = []
         for member in family:
             for rule in self._by_guest.get(member, ()):
-                if _kind(rule) not in _KNOWN:
-                    raise ValueError(f"the HA rule {rule.name} is of a kind that coroctl does not know")
                 if rule not in rules:
                     rules.append(rule)
                     family += rule.words("resources") if _kind(rule) == _TOGETHER else ()
         return {*family}, rules
+
+
+def _preferred(rule: Section, nodes: set[str]) -> set[str]:
+    """Return those of the nodes that the rule ranks highest. Unless it is strict, all others are its last resort."""
+    listed = (word.partition(":") for word in rule.words("nodes"))
+    named = {node: int(rank or 0) for node, _, rank in listed if node in nodes}
+    ranks = {} if rule.is_on("strict") or rule.is_on("restricted") else dict.fromkeys(nodes, -1)
+    ranks |= dict.fromkeys(nodes - named.keys(), 0) if _kind(rule) == _AWAY else named
+    best = max(ranks.values(), default=0)
+    return {node for node, rank in ranks.items() if rank == best}
 
 
 def _kind(rule: Section) -> tuple[str, str]:

@@ -47,6 +47,15 @@ class Question(NamedTuple):
     def gone(self) -> frozenset[NodeId]:
         return frozenset((*self.lost, *self.stopped))
 
+    @property
+    def suspended(self) -> tuple[NodeId, ...]:
+        """The node that is suspended. It keeps its votes; Pacemaker or Proxmox VE moves its resources away."""
+        return (self.change.node,) if self.change and self.change.kind is ChangeKind.SUSPEND else ()
+
+    @property
+    def resumed(self) -> tuple[NodeId, ...]:
+        return (self.change.node,) if self.change and self.change.kind is ChangeKind.RESUME else ()
+
 
 class Outcome(Enum):
     """The forecast in one word. The later ones are worse."""

@@ -9,7 +9,8 @@ import sys
 from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind
-from coroctl.cli import change, procedures, target
+from coroctl.cli import change, draining, procedures, target
+from coroctl.control.draining import plan as draining_plan
 from coroctl.control.maintenance import steps
 from coroctl.control.maintenance.claimant import Claimant, this_run
 from coroctl.control.maintenance.plan import RESTART
@@ -25,10 +26,6 @@ if TYPE_CHECKING:
     from coroctl.control.access.interface import ClusterAccess
 
 OVER_SSH = True
-_INSTEAD = {
-    "Pacemaker": "use pcs node standby NODE, or crm node standby NODE",
-    "Proxmox VE": "use ha-manager crm-command node-maintenance enable NODE",
-}
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -40,7 +37,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--all", action="store_true", help="all nodes, one at a time; needs --run or --end")
     parser.add_argument("--run", metavar="CMD", help="a shell command that reboots the node $COROCTL_NODE")
     parser.add_argument("--no-reboot", action="store_true", help="continue when CMD succeeds, without a reboot")
-    text = f"how long to wait for a node to come back; default {TIMEOUT_S:g}"
+    text = f"how long to wait for a node to empty, or to come back; default {TIMEOUT_S:g}"
     parser.add_argument("--timeout", type=procedures.seconds, default=TIMEOUT_S, metavar="SECONDS", help=text)
     change.configure_options(parser, ChangeKind.MAINTENANCE)
 
@@ -69,13 +66,26 @@ def run(args: argparse.Namespace) -> int:
     _check_usage(args)
     args.reason = checked(args.reason)
     with procedures.followed(args) as (cluster, snapshot):
+        if draining_plan.applies(snapshot):
+            return _on_manager(args, cluster, snapshot)
         if procedures.is_foreign(snapshot):
-            instead = _INSTEAD.get(snapshot.manager.name if snapshot.manager else "", "see coroctl ok-to-stop NODE")
-            return change.refuse(f"this cluster does not run corolistener: {instead}")
+            return change.refuse("this cluster does not run corolistener: see coroctl ok-to-stop NODE")
         if args.node is None and not args.all:
             return _show(Procedure(cluster), as_json=args.json)
         args.force += [RESTART] * args.cold
         return change.perform(args, lambda now: _operation(args, now), way=lambda: _way(args, cluster))
+
+
+def _on_manager(args: argparse.Namespace, cluster: ClusterAccess, snapshot: Snapshot) -> int:
+    manager = snapshot.manager.name if snapshot.manager else "the cluster manager"
+    if args.all:
+        return change.refuse(f"--all needs corolistener; with {manager}, take one node at a time")
+    if args.cold or args.leave_vms:
+        option = "--cold" if args.cold else "--leave-vms"
+        return change.refuse(f"{option} needs corolistener; {manager} decides by itself how and where things move")
+    if args.node is None:
+        return draining.show(cluster, snapshot, as_json=args.json)
+    return draining.perform(args, cluster, lambda now: _operation(args, now), args.timeout)
 
 
 def _operation(args: argparse.Namespace, snapshot: Snapshot) -> OperationRequest:

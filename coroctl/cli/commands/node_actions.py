@@ -5,10 +5,11 @@ from __future__ import annotations
 import argparse
 
 from coroctl.changes import ENDS_A_WAIT, ChangeKind
-from coroctl.cli import change
+from coroctl.cli import change, target
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.control.reason import checked
 from coroctl.model import NodeId, Snapshot
+from coroctl.sources.query import node_list
 
 OVER_SSH = True
 
@@ -27,9 +28,29 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     value = getattr(args, "value", None)
     reason = checked(getattr(args, "reason", ""))
-    return change.perform(
-        args, lambda snapshot: OperationRequest(args.asks_for, _node(snapshot, args), value, reason=reason)
-    )
+
+    def operation_of(snapshot: Snapshot) -> OperationRequest:
+        return OperationRequest(args.asks_for, _node(snapshot, args), value, reason=reason)
+
+    may_drain = args.asks_for in (ChangeKind.SUSPEND, ChangeKind.RESUME) and not change.is_forbidden(args)
+    if not may_drain or _has_corolistener(args):
+        return change.perform(args, operation_of)
+    from coroctl.cli import draining, procedures
+    from coroctl.control.draining.plan import applies
+
+    with procedures.followed(args) as (cluster, snapshot):
+        if applies(snapshot):
+            return draining.perform(args, cluster, operation_of)
+        return change.perform(args, operation_of)
+
+
+def _has_corolistener(args: argparse.Namespace) -> bool:
+    """Return True if a first look shows corolistener, running or not. This waits for no cluster manager."""
+    chosen = target.of(args)
+    if not chosen.hosts:
+        return node_list().is_for_corolistener
+    snapshot = chosen.first_host().answer.snapshot
+    return snapshot is not None and snapshot.is_for_corolistener
 
 
 def _node(snapshot: Snapshot, args: argparse.Namespace) -> NodeId:

@@ -41,6 +41,15 @@ class Log(NamedTuple):
     """Opens the log, given `path`. Blocks; raises OSError."""
 
 
+class CommandResult(NamedTuple):
+    code: int
+    errors: str
+
+    @property
+    def message(self) -> str:
+        return "; ".join(self.errors.splitlines()[-2:]) or f"exit code {self.code}"
+
+
 def whose_log(snapshot: Snapshot, nodes: Mapping[NodeId, str]) -> str:
     return "all nodes" if len(nodes) == len(snapshot.nodes) else f"{len(nodes)} of {len(snapshot.nodes)} nodes"
 
@@ -83,6 +92,9 @@ class ClusterAccess(Feed, Changes, Protocol):
 
     def forecast(self, snapshot: Snapshot, questions: Sequence[Question]) -> list[Forecast]:
         """Return a forecast for each question. What cannot be known is in the result."""
+
+    def run_manager_command(self, snapshot: Snapshot, words: Sequence[str]) -> CommandResult:
+        """Run a command of `manager_commands.to_drain`, once. After CoroctlError, it may or may not have run."""
 
     def claim(self, bid: Json) -> Json:
         """Pass a bid for the claim to all daemons (maintenance/claim.py)."""

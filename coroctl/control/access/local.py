@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from coroctl.control.access.interface import Log, has_service, whose_log
+from coroctl.control.access.interface import CommandResult, Log, has_service, whose_log
 from coroctl.control.change import ChangeClient
 from coroctl.errors import CoroctlError
 from coroctl.model import label
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
 PATIENCE_S: Final = 1.5
 """How long a merged log waits at the start for a node that does not answer."""
+COMMAND_S: Final = 30.0
 
 
 class LocalCluster(Watch):
@@ -49,6 +50,12 @@ class LocalCluster(Watch):
 
     def unmanaged_vms(self) -> Unmanaged:
         return unmanaged_vms(self._client)
+
+    def run_manager_command(self, snapshot: Snapshot, words: Sequence[str]) -> CommandResult:  # noqa: ARG002
+        from coroctl.sources.run_command import run
+
+        ended = run(words, COMMAND_S)
+        return CommandResult(ended.returncode, ended.stderr.strip())
 
     def claim(self, bid: Json) -> Json:
         return self._client.claim(bid)

@@ -11,7 +11,7 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
 from coroctl.catalogue import hosts
-from coroctl.control.access.interface import Log, whose_log
+from coroctl.control.access.interface import CommandResult, Log, whose_log
 from coroctl.errors import CoroctlError
 from coroctl.model import Cause, label
 from coroctl.model.vms import Unmanaged
@@ -199,6 +199,12 @@ class RemoteCluster(RemoteFeed):
         self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
     ) -> Report:
         return self._changes.carry_out(operation, preflight, on_step)
+
+    def run_manager_command(self, snapshot: Snapshot, words: Sequence[str]) -> CommandResult:
+        from coroctl.sources.remote.node_command import ANSWER_S
+
+        result = self.host(snapshot.local).manager("drain", words).result(ANSWER_S)
+        return CommandResult(result.code, result.errors)
 
     def claim(self, bid: Json) -> Json:
         return self._changes.ask("claim", f"--run={bid['run']}", f"--who={bid['who']}", *["--release"] * bid["release"])

@@ -44,9 +44,7 @@ def _reaction(snapshot: Snapshot, ask: Ask, question: Question, votes: Votes) ->
     manager = snapshot.manager
     if not snapshot.has_manager:
         return Reaction(assumptions=(Note("only-corosync"),))
-    if manager is None:
-        return _unknown(next(gap.reason for gap in snapshot.gaps if gap.what == "manager"))
-    if why := next((_UNREADABLE[code] for code, _ in manager.problems if code in _UNREADABLE), ""):
+    if (why := why_unreadable(snapshot)) or manager is None:
         return _unknown(why)
     try:
         if manager.name == PACEMAKER:
@@ -59,6 +57,13 @@ def _reaction(snapshot: Snapshot, ask: Ask, question: Question, votes: Votes) ->
     if "ceph.conf" in files and question.stopped and votes.quorate:
         return ceph.examined(found, ids, [name for name, node in ids.items() if node in question.gone], ask)
     return found
+
+
+def why_unreadable(snapshot: Snapshot) -> str:
+    """Return why the snapshot does not show the manager's present state; empty if it does."""
+    if snapshot.manager is None:
+        return next((gap.reason for gap in snapshot.gaps if gap.what == "manager"), "it is not found")
+    return next((_UNREADABLE[code] for code, _ in snapshot.manager.problems if code in _UNREADABLE), "")
 
 
 def _unknown(why: str) -> Reaction:

@@ -127,7 +127,7 @@ class Host:
         return self._request("machine", units)
 
     def manager(self, verb: str, arguments: Sequence[str]) -> Reply:
-        """Ask for what a forecast needs: ``simulate``, ``guests``, ``ceph`` or ``qnetd`` of node.sh."""
+        """Run ``drain`` of node.sh, or what a forecast needs: ``simulate``, ``guests``, ``ceph`` or ``qnetd``."""
         return self._request(verb, arguments)
 
     def open(self, routes: Sequence[Route]) -> None:

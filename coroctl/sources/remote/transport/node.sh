@@ -1,4 +1,4 @@
-# The script that coroctl runs on a node. It only reads, unless it is asked to run the node's own coroctl.
+# The script that coroctl runs on a node. It only reads, except in `run_coroctl` and `drain`.
 #
 # It arrives on the stdin of `sh`, and so do the requests: "ID VERB ARGUMENT...". A shell may read ahead, so the script
 # is one compound command, and no request is sent before it has said hello. It ends when its stdin does.
@@ -12,7 +12,7 @@ LC_ALL=C PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1 PYTHONIOENCODING=utf-8 SYS
 export PATH LC_ALL SYSTEMD_COLORS PYTHONDONTWRITEBYTECODE PYTHONUNBUFFERED PYTHONIOENCODING
 cd /
 sudo= sudo_qdevice= sudo_crm_mon= sudo_cibadmin=
-unset sudo_simulate sudo_journal sudo_change
+unset sudo_simulate sudo_journal sudo_change sudo_drain
 coroctl=$(command -v coroctl)
 
 has() { command -v "$1" >/dev/null; }
@@ -219,6 +219,26 @@ prepare_change() {
     sudo_change=${sudo_change-$(sudo_for "$coroctl" --version)}
 }
 
+# Only a rule for that very program counts, so that the rules for reading never lead to a change.
+prepare_drain() {
+    [ "$(id -u)" != 0 ] || return 0
+    sudo_drain=${sudo_drain-$(sudo_for crm_attribute --version || sudo_for ha-manager help)}
+}
+
+# drain PROGRAM ARGUMENT...: begin or end a node's standby or HA maintenance. With exit code 126, nothing was run.
+drain() {
+    case "$#/$1/$2/$4/$5/$6/${7-}/${8-}" in
+    7/crm_attribute/--node/--name/standby/--update/on/ | 6/crm_attribute/--node/--name/standby/--delete//) ;;
+    8/crm_attribute/--node/--name/standby/--delete/--lifetime/reboot) ;;
+    5/ha-manager/crm-command/enable/[!-]* | 5/ha-manager/crm-command/disable/[!-]*) [ "$3" = node-maintenance ] ;;
+    *) false ;;
+    esac || { echo "$1 is not run with these arguments" >&2; return 126; }
+    case "${sudo_drain-} $(id -u) $(id -Gn) $1" in
+    sudo* | ' 0 '* | *' haclient '*crm_attribute) ${sudo_drain-} "$@" ;;
+    *) echo "this needs root, or sudo for $1 without a password" >&2; return 126 ;;
+    esac
+}
+
 # job SENDER FUNCTION: run the function with the request's arguments, each of which is "=" and octal escapes.
 job() {
     sender=$1
@@ -279,6 +299,7 @@ while read -r id verb words; do
     coroctl) start job send_bytes run_coroctl ;;
     follow-coroctl) start job send_lines run_coroctl ;;
     change) prepare_change; start job send_lines run_change ;;
+    drain) prepare_drain; start job send_bytes drain ;;
     cancel) cancel ;;
     esac
 done

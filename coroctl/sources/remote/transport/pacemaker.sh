@@ -76,6 +76,23 @@ with_shutdown() {
         { print }'
 }
 
+# with_standby NODE VALUE: filter a CIB, and replace the node's attribute standby of either lifetime.
+with_standby() {
+    node=$1 awk -v value="$2" '
+        /<(node|node_state) / { is_named = index($0, " uname=\"" ENVIRON["node"] "\"") }
+        is_named && /<nvpair.* name="standby"/ { next }
+        is_named && /<node / {
+            is_empty = sub(/\/>$/, ">")
+            print
+            printf "<instance_attributes id=\"standby-%d\">", NR
+            printf "<nvpair id=\"standby-%d-is\" name=\"standby\" value=\"%s\"/></instance_attributes>\n", NR, value
+            if (!is_empty) next
+            $0 = "</node>"
+        }
+        /<\/(node|node_state)>|<node_state .*\/>$/ { is_named = 0 }
+        { print }'
+}
+
 # Most of a simulation's time goes into validation, which a live CIB has passed. An older schema needs its upgrade.
 without_validation() {
     case $(crm_simulate --version) in 'Pacemaker 2.'*) major=3 ;; 'Pacemaker 3.'*) major=4 ;; *) major=other ;; esac
@@ -85,11 +102,13 @@ without_validation() {
 # Print the transition after the events, and the status before them. Only cibadmin talks to the cluster. The other
 # tools get copies of the CIB, in files in memory without a name. Their messages can quote it, and so stay here.
 simulate() (
-    stopped= quorum=
+    stopped= quorum= node= standby=
     for word; do
         shift
         case $word in
         --shutdown=*) stopped="$stopped ${word#*=}" ;;
+        --standby=*) node=${word#*=} standby=on ;;
+        --online=*) node=${word#*=} standby=off ;;
         --quorum=false) quorum='1s/have-quorum="[^"]*"/have-quorum="0"/' ;;  # crm_simulate ignores it on its own.
         --node-fail=*) set -- "$@" "$word" ;;
         *) echo "crm_simulate is not run with $word" >&2; exit 2 ;;
@@ -100,7 +119,7 @@ simulate() (
     ${sudo_simulate-} cibadmin --query >&7 || exit
     export CIB_file=/dev/fd/7
     grep '<nvpair.* name="shutdown-lock"' $CIB_file
-    with_shutdown "$stopped" <$CIB_file | sed -e "$quorum" | without_validation |
+    with_shutdown "$stopped" <$CIB_file | with_standby "$node" "$standby" | sed -e "$quorum" | without_validation |
         crm_simulate --xml-pipe --run --save-output=/dev/fd/8 "$@" 2>/dev/null ||
         { echo "crm_simulate failed with exit code $?" >&2; exit 1; }
     printf '\n@status@\n'

@@ -1,0 +1,258 @@
+"""Make the preflight of draining or resuming a node, from a snapshot and a forecast. Pure.
+
+Both managers accept a request whatever it leads to, so these checks are all that stands before an outage.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import shlex
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.analysis.forecast import ok_to_stop
+from coroctl.analysis.forecast.values import Change, Question
+from coroctl.analysis.manager_commands import for_node, to_drain
+from coroctl.analysis.workloads import labels, workloads
+from coroctl.catalogue.forecast import Note
+from coroctl.changes import ChangeKind, Check, Effect, Seen, Verdict
+from coroctl.control.preflight import FORECAST, REASON, PreflightResult
+from coroctl.model import NodeStatus, named
+from coroctl.sources.managers.forecast import why_unreadable
+from coroctl.words import listed
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from coroctl.analysis.forecast.values import Forecast, Move
+    from coroctl.control.operations import OperationRequest
+    from coroctl.model import Manager, NodeId, Snapshot
+
+DRAINS: Final = (ChangeKind.SUSPEND, ChangeKind.MAINTENANCE)
+ACTIONS: Final = (*DRAINS, ChangeKind.RESUME, ChangeKind.MAINTENANCE_END)
+RESOURCES: Final = "resources"
+OK_TO_STOP: Final = "ok-to-stop"
+_IN_SERVICE: Final = ("online", "active", "idle")
+_NOT_BY_HA: Final = ("no-ha", "ha-error")
+"""HA does not try to move these guests, so they do not hold up the others."""
+_KEEPS_RUNNING: Final = ("unmanaged", "cannot-stop")
+_TOPICS: Final = {"promoted": "moves", "runs-on-remote": "moves", "starts": "starts", "fence-device-stops": "stops"}
+_INERT: Final = {
+    "maintenance-mode": "Pacemaker is in maintenance-mode, and would move nothing",
+    "no-master": "HA has no master",
+    "disarmed": "HA is disarmed, and would move nothing",
+}
+"""The problems under which a request would have no effect now, and take effect later without a preview."""
+
+
+class Plan(NamedTuple):
+    preflight: PreflightResult
+    commands: tuple[tuple[str, ...], ...] = ()
+    affected: frozenset[str] = frozenset()
+    """The resources that the forecast moves, starts or promotes."""
+    stopping: frozenset[str] = frozenset()
+    """Those that will run nowhere."""
+    staying: frozenset[str] = frozenset()
+    """Those that cannot leave their node."""
+
+
+def applies(snapshot: Snapshot) -> bool:
+    """Return True if `ACTIONS` go to Pacemaker or Proxmox VE. A corolistener comes first, even if it is stopped."""
+    return snapshot.has_manager and not snapshot.is_for_corolistener
+
+
+def question(operation: OperationRequest) -> Question:
+    kind = ChangeKind.SUSPEND if operation.action in DRAINS else ChangeKind.RESUME
+    return Question(change=Change(kind, operation.node))
+
+
+def is_drained(manager: Manager, node: NodeId) -> bool:
+    """Return True if the node is in standby or HA maintenance. Pacemaker's own maintenance moves nothing."""
+    return manager.state_of(node) == ("standby" if manager.name == "Pacemaker" else "maintenance")
+
+
+def is_in_service(manager: Manager, node: NodeId) -> bool:
+    return manager.state_of(node) in _IN_SERVICE
+
+
+def drained_state(manager: Manager) -> str:
+    return "in standby" if manager.name == "Pacemaker" else "in maintenance mode"
+
+
+def name_of(manager: Manager, node: NodeId) -> str:
+    """Return the name by which the manager knows the node; empty if it does not."""
+    return next((managed.name for managed in manager.nodes if managed.node == node), "")
+
+
+def active_on(manager: Manager, node: NodeId) -> list[str]:
+    """Return the resources and guests that are, or may be, active on the node."""
+    name = name_of(manager, node)
+    return [load.resource.name for load in workloads(manager) if name in load.resource.nodes and not load.is_off]
+
+
+def obstacle(snapshot: Snapshot, node: NodeId, action: ChangeKind) -> str:
+    """Return why the node's state rules the action out; empty if it does not."""
+    manager = snapshot.manager
+    member = snapshot.node(node)
+    name = named(snapshot, node)
+    if manager is None or not (state := manager.state_of(node)):
+        return f"the cluster manager reports nothing about {name}"
+    if member is None or member.status is not NodeStatus.JOINED or state == "offline":
+        return f"{name} is offline{'' if action in DRAINS else '; resume it when it is back'}"
+    if is_drained(manager, node) or is_in_service(manager, node):
+        return ""
+    if state == "maintenance":
+        command = for_node(manager, node)[0].line
+        return f"{name} is in Pacemaker's node maintenance, which is no standby and moves nothing; to end it: {command}"
+    return f"{manager.name} reports {name} as {state}; see coroctl status"
+
+
+def refusal(snapshot: Snapshot, operation: OperationRequest) -> Plan | None:
+    """Return the plan if a safety check fails, so that a forecast would mean nothing; otherwise None."""
+    checks = tuple(_safety_checks(snapshot, operation))
+    if all(check.verdict is Verdict.PASS for check in checks):
+        return None
+    return Plan(_result(snapshot, operation, checks))
+
+
+def planned(snapshot: Snapshot, operation: OperationRequest, forecast: Forecast) -> Plan:
+    """Return the plan for a request that has no `refusal`."""
+    manager = snapshot.manager
+    assert manager is not None
+    drains = operation.action in DRAINS
+    unplaced = [move for move in forecast.moves if move.target is None]
+    staying = [move for move in unplaced if move.kind == "vm" or _code(move) in _KEEPS_RUNNING]
+    stopping = [move for move in unplaced if move not in staying]
+    stuck = [move for move in staying if drains and _code(move) not in _NOT_BY_HA]
+    stops = _sentences(snapshot, "stay-down", stopping)
+    harms = "; ".join((*stops, *_sentences(snapshot, "stays", stuck)))
+    unknowns = "; ".join(ok_to_stop.text(note, snapshot) for note in forecast.unknowns)
+    checks = [*_safety_checks(snapshot, operation), _check(FORECAST, unknowns, "the effects are known")]
+    if unknowns and not harms:
+        checks.append(Check(RESOURCES, Verdict.WARN, "it is not known whether everything keeps running"))
+    else:
+        checks.append(_check(RESOURCES, harms, "everything keeps running"))
+    if drains:
+        checks.append(_stop_check(snapshot, operation, [move.name for move in staying]))
+    if operation.reason:
+        checks.append(Check(REASON, Verdict.WARN, f"{manager.name} does not record a reason"))
+    commands = tuple(to_drain(manager, name_of(manager, operation.node), ends=not drains))
+    effects = (
+        *(Effect("command", shlex.join(words)) for words in commands),
+        *_effects(snapshot, forecast),
+        *(Effect("stops", text) for text in stops),
+        *(Effect("stays", text) for text in _sentences(snapshot, "stays", staying)),
+        *(Effect("assumes", ok_to_stop.text(note, snapshot)) for note in forecast.assumptions if note.code != "ceph"),
+    )
+    affected = changing(forecast)
+    result = _result(snapshot, operation, tuple(checks))._replace(
+        effects=effects,
+        nothing="" if affected or unknowns else _nothing(snapshot, manager, operation),
+        interrupts=bool(affected or stopping),
+    )
+    names = [frozenset(move.name for move in moves) for moves in (stopping, staying)]
+    return Plan(result, commands, affected, *names)
+
+
+def changing(forecast: Forecast) -> frozenset[str]:
+    """Return the resources that the manager has yet to move, start or promote."""
+    moved = (move.name for move in forecast.moves if move.target is not None)
+    started = (note.fields["name"] for note in forecast.effects if _TOPICS.get(note.code) in ("moves", "starts"))
+    return frozenset((*moved, *started))
+
+
+def _safety_checks(snapshot: Snapshot, operation: OperationRequest) -> Iterator[Check]:
+    if snapshot.quorate is None:
+        no_quorum = f"it is not known whether there is quorum: {snapshot.reason or 'corosync does not report it'}"
+    else:
+        no_quorum = "" if snapshot.quorate else "there is no quorum"
+    yield _check("quorum", no_quorum, "the cluster has quorum", safety=True)
+    inert = _why_inert(snapshot)
+    yield _check("manager", inert, "the cluster manager acts on requests", safety=True)
+    if not inert:
+        why = obstacle(snapshot, operation.node, operation.action)
+        yield _check("node", why, f"{named(snapshot, operation.node)} is online", safety=True)
+
+
+def why_unseen(snapshot: Snapshot) -> str:
+    """Return why the manager's present state is not known; empty if it is."""
+    why = why_unreadable(snapshot)
+    return why and f"{snapshot.manager.name if snapshot.manager else 'the cluster manager'} cannot be asked: {why}"
+
+
+def _why_inert(snapshot: Snapshot) -> str:
+    manager = snapshot.manager
+    if (why := why_unseen(snapshot)) or manager is None:
+        return why
+    if manager.name != "Pacemaker" and not manager.resources:
+        return "no guest is managed by HA, so nothing would move; migrate the guests with pvenode migrateall TARGET"
+    return next((_INERT[code] for code, _ in manager.problems if code in _INERT), "")
+
+
+def _stop_check(snapshot: Snapshot, operation: OperationRequest, staying: list[str]) -> Check:
+    """A maintenance prepares a shutdown, so it does not begin if the votes forbid that. Guests can be stopped later."""
+    name = named(snapshot, operation.node)
+    obstacles = ok_to_stop.quorum_obstacles(snapshot, ok_to_stop.question([operation.node]))
+    if why := "; ".join(ok_to_stop.text(note, snapshot) for note in obstacles):
+        verdict = Verdict.FAIL if operation.action is ChangeKind.MAINTENANCE else Verdict.WARN
+        return Check(OK_TO_STOP, verdict, f"{name} must not be switched off afterwards: {why}")
+    if staying:
+        guests = listed(labels(snapshot.manager, staying))
+        return Check(OK_TO_STOP, Verdict.WARN, f"{name} will not be empty: move or stop {guests} before a shutdown")
+    return Check(OK_TO_STOP, Verdict.PASS, f"nothing is known to speak against stopping {name} afterwards")
+
+
+def _nothing(snapshot: Snapshot, manager: Manager, operation: OperationRequest) -> str:
+    """A maintenance always goes on, because its success tells a script that the node may be switched off."""
+    node = operation.node
+    if any(resource.is_under_way for resource in manager.resources):
+        return ""
+    if operation.action not in DRAINS and is_in_service(manager, node):
+        return f"{named(snapshot, node)} is not {drained_state(manager)}"
+    if operation.action is ChangeKind.SUSPEND and is_drained(manager, node) and not active_on(manager, node):
+        return f"{named(snapshot, node)} is already {drained_state(manager)}, and empty"
+    return ""
+
+
+def _effects(snapshot: Snapshot, forecast: Forecast) -> Iterator[Effect]:
+    yield from (
+        Effect("moves", ok_to_stop.text(note, snapshot)) for note in ok_to_stop.interruptions(snapshot, forecast)
+    )
+    yield from (Effect(_TOPICS.get(note.code, "note"), ok_to_stop.text(note, snapshot)) for note in forecast.effects)
+
+
+def _sentences(snapshot: Snapshot, code: str, moves: Iterable[Move]) -> list[str]:
+    """Return one sentence for the resources that share a node and a reason."""
+    groups: dict[str, list[Move]] = {}
+    for move in moves:
+        groups.setdefault(repr((move.source, move.why)), []).append(move)
+    notes = (
+        Note(code, {"names": [move.name for move in group], "node": group[0].source, "why": group[0].why})
+        for group in groups.values()
+    )
+    return [ok_to_stop.text(note, snapshot) for note in notes]
+
+
+def _code(move: Move) -> str:
+    return move.why.code if move.why else ""
+
+
+def _check(name: str, failure: str, otherwise: str, *, safety: bool = False) -> Check:
+    return Check(name, Verdict.FAIL if failure else Verdict.PASS, failure or otherwise, safety)
+
+
+def _result(snapshot: Snapshot, operation: OperationRequest, checks: tuple[Check, ...]) -> PreflightResult:
+    """The state stands for the failures and warnings that the operator has accepted."""
+    accepted = [(check.name, check.reason) for check in checks if check.verdict is not Verdict.PASS]
+    digest = hashlib.sha256(repr((operation.node, accepted)).encode()).hexdigest()
+    return PreflightResult(
+        named(snapshot, operation.node),
+        Seen(0, 0, digest),
+        checks,
+        effects=(),
+        nothing="",
+        loses=None,
+        gains=None,
+        delay_s=0.0,
+        interrupts=False,
+        risks_quorum=False,
+    )

@@ -1,0 +1,202 @@
+"""Drain or resume a node: check again, run the manager's command, and follow the cluster. Blocks, and prints nothing.
+
+The command's exit code proves nothing: Pacemaker only stores an attribute, and Proxmox VE only queues a request. The
+result comes from the snapshots. Nothing is ever undone, since that would move the resources once more.
+"""
+
+from __future__ import annotations
+
+import shlex
+import time
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.forecast import ok_to_stop
+from coroctl.analysis.workloads import labels
+from coroctl.changes import ChangeKind
+from coroctl.control.change import Report, Step
+from coroctl.control.draining import plan
+from coroctl.control.draining.progress import Progress
+from coroctl.control.maintenance.procedure import LOOK_S, TIMEOUT_S
+from coroctl.control.operations import OperationRequest, check_force, command_line
+from coroctl.control.preflight import FORECAST
+from coroctl.errors import CoroctlError
+from coroctl.model import named
+from coroctl.sources.managers.reader import AGAIN_S
+from coroctl.words import agreeing, listed
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.control.access.interface import ClusterAccess
+    from coroctl.control.preflight import PreflightResult
+    from coroctl.model import Snapshot
+
+FIRST_ANSWER_S: Final = 10.0
+BEGIN_S: Final = 120.0
+"""How long the manager may take to show the node's new state. HA needs up to three of its rounds of 10 s."""
+QUIET_S: Final = AGAIN_S + 2
+"""A state counts only when it has lasted this long, so that a later reading of the manager has confirmed it."""
+_NOT_RUN: Final = (4, 102, 126, 127)
+"""Exit codes that mean no change: Pacemaker's for a lack of rights or of a connection, and the shell's."""
+
+
+class _Ended(Exception):
+    def __init__(self, verdict: str, why: str = "", missing: str = "") -> None:
+        self.report = Report(verdict, why, missing, (), 0.0, about_master=False)
+
+
+class Draining:
+    """Implements `Changes` for `plan.ACTIONS`, on a cluster whose feed has been started."""
+
+    clock: Callable[[], float] = staticmethod(time.monotonic)
+    pause: Callable[[float], object] = staticmethod(time.sleep)
+
+    def __init__(self, cluster: ClusterAccess, timeout_s: float = TIMEOUT_S, host: str = "") -> None:
+        """`host`: the value of ``--host``, for the commands that are suggested."""
+        self._cluster = cluster
+        self._timeout_s = timeout_s
+        self._host = host
+
+    def look(self) -> Snapshot:
+        """Return the latest snapshot. Raises CoroctlError if there is none."""
+        end = self.clock() + FIRST_ANSWER_S
+        while (update := self._cluster.latest()) is None:
+            if self.clock() >= end:
+                raise CoroctlError("the cluster has not answered")
+            self.pause(LOOK_S)
+        return update.snapshot
+
+    def preflight(self, operation: OperationRequest) -> PreflightResult:
+        planned = self._plan(self.look(), operation)
+        if planned.commands:  # A refusal lacks the checks that can be forced.
+            check_force(planned.preflight, operation.force)
+        return planned.preflight._replace(host=self._host)
+
+    def carry_out(
+        self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
+    ) -> Report:
+        begun = self.clock()
+        try:
+            report = self._run(operation, preflight, lambda text: on_step(Step(self.clock() - begun, text)))
+        except _Ended as ended:
+            report = ended.report
+        except KeyboardInterrupt:
+            why = f"interrupted; the cluster manager carries on. To follow it again: {self._line(operation, preflight)}"
+            report = _Ended("unknown", why).report
+        return report._replace(took_s=self.clock() - begun)
+
+    def _plan(self, snapshot: Snapshot, operation: OperationRequest) -> plan.Plan:
+        if not plan.applies(snapshot) and snapshot.quorate is not None:
+            raise CoroctlError("this cluster is not managed by Pacemaker or Proxmox VE")
+        if refusal := plan.refusal(snapshot, operation):
+            return refusal
+        [forecast] = self._cluster.forecast(snapshot, [plan.question(operation)])
+        return plan.planned(snapshot, operation, forecast)
+
+    def _run(self, operation: OperationRequest, confirmed: PreflightResult, tell: Callable[[str], object]) -> Report:
+        try:
+            before = self.look()
+            planned = self._plan(before, operation)
+        except CoroctlError as error:
+            raise _Ended("refused", str(error)) from None
+        # The confirmation may have taken minutes, and the manager has no check of its own.
+        if failing := planned.preflight.failing(operation.force):
+            raise _Ended("refused", "; ".join(check.reason for check in failing))
+        if planned.preflight.seen != confirmed.seen:
+            raise _Ended("refused", "the cluster has changed since the preflight")
+        assert before.manager is not None
+        self._request(before, planned, tell)
+        try:
+            after = self._follow(operation, Progress(before.manager, operation, planned), tell)
+        except _Ended as ended:
+            advice = "Nothing was undone"
+            if operation.action in plan.DRAINS:
+                way_back = self._line(OperationRequest(ChangeKind.RESUME, operation.node), confirmed)
+                advice = f"Do not switch {confirmed.name} off; to put it back in service: {way_back}"
+            return ended.report._replace(advice=advice)
+        if operation.action in plan.DRAINS:
+            return self._drained(after, operation)
+        return _Ended("ok", f"{confirmed.name} is in service").report
+
+    def _request(self, snapshot: Snapshot, planned: plan.Plan, tell: Callable[[str], object]) -> None:
+        for words in planned.commands:
+            line = shlex.join(words)
+            try:
+                result = self._cluster.run_manager_command(snapshot, words)
+            except CoroctlError as error:
+                raise _Ended(
+                    "unknown", f"{error}; {line} may have run: check coroctl status before you retry"
+                ) from None
+            why = f"{words[0]}: {result.message}" if words[0] not in result.message else result.message
+            if result.code in _NOT_RUN and words == planned.commands[0]:
+                raise _Ended("refused", why)
+            if result.code:
+                raise _Ended("failed", f"{why}; check coroctl status before you retry")
+            tell(f"ran {line}")
+
+    def _follow(self, operation: OperationRequest, progress: Progress, tell: Callable[[str], object]) -> Snapshot:
+        """Return the snapshot in which all is done. Raises _Ended."""
+        begun = self.clock()
+        unchanged_since = begun
+        has_begun = False
+        plans: list[str] = []
+        while True:
+            snapshot = self.look()
+            manager = snapshot.manager
+            # Without quorum, a manager shows the last state that it knew.
+            unseen = "the cluster has no quorum" if snapshot.quorate is False else plan.why_unseen(snapshot)
+            if unseen or manager is None:
+                unchanged_since = self.clock()
+                left = [unseen]
+            else:
+                has_begun = has_begun or progress.has_begun(manager)
+                left = progress.left(manager)
+                for line in progress.news(manager):
+                    unchanged_since = self.clock()
+                    tell(line)
+                is_at_rest = not left or progress.has_failure(manager)
+                if is_at_rest and self.clock() - unchanged_since >= QUIET_S:
+                    plans = self._manager_plans(snapshot, operation)
+                    if not plans and left:
+                        raise _Ended("failed", "; ".join(left))
+                    if not plans:
+                        return snapshot
+                    unchanged_since = self.clock()
+            waited_s = self.clock() - begun
+            missing = "; ".join(left or plans) or "the cluster has not settled"
+            if not has_begun and waited_s >= min(self._timeout_s, BEGIN_S):
+                raise _Ended("unknown", f"the request has had no effect yet, but may still have one: {missing}")
+            if waited_s >= self._timeout_s:
+                raise _Ended("ok", missing=missing)
+            self.pause(LOOK_S)
+
+    def _manager_plans(self, snapshot: Snapshot, operation: OperationRequest) -> list[str]:
+        """Return what the manager still intends. A cluster also looks quiet just before the first step."""
+        [forecast] = self._cluster.forecast(snapshot, [plan.question(operation)])
+        if names := sorted(plan.changing(forecast)):
+            return [f"{listed(labels(snapshot.manager, names))} {agreeing(len(names), 'has', 'have')} yet to move"]
+        return [] if FORECAST in operation.force else [ok_to_stop.text(note, snapshot) for note in forecast.unknowns]
+
+    def _drained(self, snapshot: Snapshot, operation: OperationRequest) -> Report:
+        manager = snapshot.manager
+        assert manager is not None
+        name = named(snapshot, operation.node)
+        [forecast] = self._cluster.forecast(snapshot, [ok_to_stop.question([operation.node])])
+        answer = ok_to_stop.answer(snapshot, forecast)
+        remaining = labels(manager, plan.active_on(manager, operation.node))
+        state = (
+            f"{name} is {plan.drained_state(manager)}, and {f'still has {listed(remaining)}' if remaining else 'empty'}"
+        )
+        verdict = "ok"
+        if answer.verdict is ok_to_stop.Verdict.YES:
+            advice = f"ok-to-stop: yes, {name} may be stopped"
+            advice += "".join(f"; first {ok_to_stop.text(step, snapshot)}" for step in answer.advice)
+        else:
+            advice = f"ok-to-stop: {answer.verdict.value}, do NOT stop {name}: {ok_to_stop.summary(answer, snapshot)}"
+            # A script switches the node off after a maintenance that has succeeded.
+            if operation.action is ChangeKind.MAINTENANCE and plan.OK_TO_STOP not in operation.force:
+                verdict = "failed"
+        return Report(verdict, state, "", (), 0.0, about_master=False, advice=advice, ok_to_stop=answer.verdict.value)
+
+    def _line(self, operation: OperationRequest, preflight: PreflightResult) -> str:
+        return command_line(operation, preflight.name, self._host)

@@ -1,0 +1,84 @@
+"""Judge from the snapshots how far the manager has come with draining or resuming a node. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.workloads import labels
+from coroctl.catalogue.alarms.managers import why
+from coroctl.control.draining import plan
+from coroctl.words import listed
+
+if TYPE_CHECKING:
+    from coroctl.control.operations import OperationRequest
+    from coroctl.model import ManagedResource, Manager
+
+_SETTLED: Final = ("running", "disabled", "unmanaged")
+_NEEDS_A_PERSON: Final = ("failure", "error")
+
+
+class Progress:
+    def __init__(self, before: Manager, operation: OperationRequest, planned: plan.Plan) -> None:
+        self._node = operation.node
+        self._name = plan.name_of(before, operation.node)
+        self._drains = operation.action in plan.DRAINS
+        self._staying = planned.staying
+        # It is usual that a fence device can run on one node only.
+        services = [resource for resource in before.resources if resource.kind != "fence-device"]
+        sound = {resource.name for resource in services if not resource.is_broken}
+        moving = {resource.name for resource in services if resource.is_under_way or self._name in resource.nodes}
+        excused = planned.stopping | planned.staying
+        self._awaited = (moving | planned.affected) & {resource.name for resource in services} - excused
+        """These must come to run."""
+        self._watched = (sound - excused) | self._awaited
+        """None of these may be broken at the end: a constraint can pull in what the forecast has not named."""
+        self._told = self._states(before)
+
+    def news(self, manager: Manager) -> list[str]:
+        """Return a line for the node, and for each resource, whose state has changed since the last call."""
+        states = self._states(manager)
+        lines = [text for name, text in states.items() if self._told.get(name) != text]
+        self._told = states
+        return lines
+
+    def has_begun(self, manager: Manager) -> bool:
+        """Return True if the manager shows the node in the requested state."""
+        return (plan.is_drained if self._drains else plan.is_in_service)(manager, self._node)
+
+    def left(self, manager: Manager) -> list[str]:
+        """Return what has yet to happen, in words."""
+        node = [] if self.has_begun(manager) else [self._node_state(manager)]
+        return [*node, *(_described(manager, resource) for resource in self._unfinished(manager))]
+
+    def has_failure(self, manager: Manager) -> bool:
+        """Return True if a failed action holds up a resource."""
+        return any(resource.is_broken and resource.cause in _NEEDS_A_PERSON for resource in self._unfinished(manager))
+
+    def _unfinished(self, manager: Manager) -> list[ManagedResource]:
+        return [
+            resource
+            for resource in manager.resources
+            if (self._drains and self._name in resource.nodes and resource.name not in self._staying)
+            or (resource.name in self._awaited and resource.state not in _SETTLED)
+            or (resource.name in self._watched and resource.is_broken)
+        ]
+
+    def _states(self, manager: Manager) -> dict[str, str]:
+        return {"": self._node_state(manager)} | {each.name: _described(manager, each) for each in manager.resources}
+
+    def _node_state(self, manager: Manager) -> str:
+        if plan.is_drained(manager, self._node):
+            return f"{self._name} is {plan.drained_state(manager)}"
+        return f"{self._name} is {manager.state_of(self._node) or 'unknown'}"
+
+
+def _described(manager: Manager, resource: ManagedResource) -> str:
+    [name] = labels(manager, [resource.name])
+    text = f"{name} {'has' if resource.state == 'failed' else 'is'} {resource.state}"
+    if resource.nodes:
+        text += (
+            f" {'from' if resource.state == 'moving' and len(resource.nodes) == 1 else 'on'} {listed(resource.nodes)}"
+        )
+    if resource.promoted:
+        text += f", promoted on {listed(resource.promoted)}"
+    return f"{text} ({why(resource.cause, resource.detail)})" if resource.cause else text

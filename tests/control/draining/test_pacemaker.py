@@ -1,0 +1,112 @@
+"""The action against Pacemaker's real scheduler and tools, on a CIB in a file."""
+
+import pytest
+
+from coroctl.changes import ChangeKind
+from tests.control.draining.scripted import Scripted
+from tests.forecast.test_ok_to_stop import cluster
+from tests.sources.pacemaker_cib import Cib, clone, location, primitive
+
+pytestmark = [pytest.mark.needs("crm_simulate"), pytest.mark.thorough]
+
+SUSPEND, RESUME = ChangeKind.SUSPEND, ChangeKind.RESUME
+SITE = f'<group id="site">{primitive("files")}{primitive("web")}</group>'
+DB = clone("db", "promotable=true")
+ON_N1 = location("site", "n1", "100")
+
+
+class Pacemaker(Scripted):
+    """A command changes the CIB at once. The resources move when the test says so."""
+
+    def __init__(self, cib):
+        super().__init__(None, lambda _verb, events: cib.simulate(events))
+        self.cib = cib
+        self.read()
+
+    def read(self):
+        self.snapshot = cluster(3)._replace(manager=self.cib.manager())
+
+    def run_manager_command(self, snapshot, words):
+        self.cib.run(*words)
+        self.read()
+        return super().run_manager_command(snapshot, words)
+
+    def settle(self, *words):
+        self.cib.apply("--simulate", *words)
+        self.read()
+
+    def standby(self, node, *more):
+        self.cib.run("crm_attribute", "--node", node, "--name", "standby", "--update", "on", *more)
+        self.settle()
+
+
+@pytest.fixture
+def pacemaker(tmp_path):
+    return Pacemaker(Cib(tmp_path, DB + SITE, ON_N1))
+
+
+def test_a_group_and_a_promoted_clone_leave(pacemaker):
+    before = pacemaker.cib.file.read_text()
+    assert pacemaker.effects(SUSPEND, 1) == [
+        "command: crm_attribute --node n1 --name standby --update on",
+        "moves: files and web move to n2",
+        "moves: db is promoted on n2",
+    ]
+    assert pacemaker.cib.file.read_text() == before
+    pacemaker.later[30] = pacemaker.settle
+    report = pacemaker.carry_out(SUSPEND, 1)
+    assert (report.done, report.ok_to_stop, report.why) == (True, "yes", "n1 is in standby, and empty")
+    assert report.took_s > 30
+    assert "web is running on n2" in pacemaker.steps
+
+
+@pytest.mark.parametrize("lifetime", ["forever", "reboot"])
+def test_resuming_ends_either_standby_and_waits_for_the_way_back(pacemaker, lifetime):
+    pacemaker.standby("n1", "--lifetime", lifetime)
+    effects = pacemaker.effects(RESUME, 1)
+    assert {"moves: files and web move to n1", "starts: db is started on n1"} <= set(effects)
+    assert not any("db moves" in effect for effect in effects)
+    pacemaker.later[30] = pacemaker.settle
+    report = pacemaker.carry_out(RESUME, 1)
+    assert report.done
+    assert report.took_s > 30
+
+
+def test_the_last_node_is_refused_and_resuming_starts_what_is_stopped(pacemaker):
+    pacemaker.standby("n2")
+    pacemaker.standby("n3", "--lifetime", "reboot")
+    assert "would stay down" in pacemaker.failures(SUSPEND, 1)["resources"]
+    pacemaker.later[5] = pacemaker.settle
+    assert pacemaker.carry_out(SUSPEND, 1, "resources").done
+    assert "starts: web is started on n2" in pacemaker.effects(RESUME, 2)
+
+
+def test_maintenance_mode_is_refused(tmp_path):
+    cib = Cib(tmp_path, SITE, ON_N1)
+    cib.run("crm_attribute", "--name", "maintenance-mode", "--update", "true")
+    [check] = Pacemaker(cib).preflight(SUSPEND, 1).failing(("manager",))
+    assert "maintenance-mode" in check.reason
+
+
+def test_an_unmanaged_resource_stays(tmp_path):
+    cib = Cib(tmp_path, primitive("web", "is-managed=true"), location("web", "n1", "100"))
+    cib.edit('name="is-managed" value="true"', 'name="is-managed" value="false"')
+    assert Pacemaker(cib).failures(SUSPEND, 1) == {
+        "resources": "web stays on n1: Pacemaker does not manage it at present"
+    }
+
+
+def test_a_resource_that_starts_nowhere_ends_the_wait(pacemaker):
+    def fail_everywhere():
+        pacemaker.settle()
+        for node in ("n2", "n3"):
+            pacemaker.cib.apply(f"--op-inject=web_start_0@{node}=1")
+            count = ("--name", "fail-count-web#start_0", "--update", "INFINITY")
+            pacemaker.cib.run("crm_attribute", "--node", node, "--lifetime", "reboot", *count)
+        pacemaker.settle()
+
+    pacemaker.later[5] = fail_everywhere
+    report = pacemaker.carry_out(SUSPEND, 1)
+    assert report.verdict == "failed"
+    assert report.why.startswith("web is stopped")
+    assert report.took_s < 30

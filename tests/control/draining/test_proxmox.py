@@ -1,0 +1,182 @@
+"""The recordings of the real HA manager drive the action."""
+
+import pytest
+
+from coroctl.changes import ChangeKind
+from coroctl.control.access.interface import CommandResult
+from coroctl.control.draining import plan
+from coroctl.control.operations import OperationRequest
+from coroctl.errors import CoroctlError
+from tests.control.draining.scripted import Scripted
+from tests.forecast.test_ok_to_stop import cluster
+from tests.proxmox_recordings import Recording
+
+SUSPEND, RESUME, MAINTENANCE = ChangeKind.SUSPEND, ChangeKind.RESUME, ChangeKind.MAINTENANCE
+
+
+class Proxmox(Scripted):
+    def __init__(self, root, recording, **votes):
+        super().__init__(None, None)
+        self._root = root
+        self._votes = votes
+        self.play(recording)
+
+    def play(self, recording):
+        snapshot = cluster(3, **self._votes)
+        nodes = tuple(node._replace(name=f"node{node.nodeid}") for node in snapshot.nodes)
+        self.snapshot = snapshot._replace(nodes=nodes, manager=recording.manager(self._root))
+        files = recording.guests(self._root)
+        self.ask = lambda *_: files
+
+    def then(self, seconds, recording):
+        self.later[seconds] = lambda: self.play(recording)
+
+
+def scene(name):
+    """The folder of the removed node old4 has a guest whose state nobody knows. An operator would delete it."""
+    recording = Recording(name)
+    with recording.editing(".vmlist") as guests:
+        guests["ids"].pop("140", None)
+    return recording
+
+
+@pytest.fixture
+def healthy(tmp_path):
+    return Proxmox(tmp_path, scene("ha-healthy"))
+
+
+@pytest.mark.parametrize("action", plan.DRAINS)
+def test_a_good_maintenance_ends_with_yes(healthy, action):
+    assert healthy.effects(action, 3) == [
+        "command: ha-manager crm-command node-maintenance enable node3",
+        "moves: dns (ct:102) is stopped, and started on node1",
+    ]
+    healthy.then(40, scene("ha-maintenance-on-node3"))
+    report = healthy.carry_out(action, 3)
+    assert (report.done, report.ok_to_stop) == (True, "yes")
+    assert "node3 is in maintenance mode, and empty. ok-to-stop: yes" in report.sentence
+    assert 40 < report.took_s < 50
+    assert healthy.ran == ["ha-manager crm-command node-maintenance enable node3"]
+
+
+def test_a_stuck_maintenance_names_what_is_left_and_undoes_nothing(healthy):
+    healthy.then(20, scene("ha-maintenance-stuck-on-node1"))
+    report = healthy.carry_out(SUSPEND, 1)
+    assert not report.done
+    assert report.took_s == 300
+    assert report.missing.startswith("mail (vm:100) is moving from node1")
+    assert report.advice == "Do not switch node1 off; to put it back in service: coroctl resume node1"
+    assert len(healthy.ran) == 1
+
+
+def test_a_request_that_is_ignored_is_no_success(healthy):
+    report = healthy.carry_out(SUSPEND, 3)
+    assert (report.verdict, report.took_s) == ("unknown", 120)
+    assert report.why.startswith("the request has had no effect yet, but may still have one: node3 is active; dns")
+
+
+def test_resuming_waits_for_the_guest_to_return(tmp_path):
+    proxmox = Proxmox(tmp_path, scene("ha-maintenance-on-node3"))
+    assert proxmox.effects(RESUME, 3) == [
+        "command: ha-manager crm-command node-maintenance disable node3",
+        "moves: dns (ct:102) is stopped, and started on node3",
+    ]
+    online = scene("ha-maintenance-on-node3")
+    with online.editing("ha/manager_status") as status:
+        status["node_status"]["node3"] = "online"
+    with online.editing("nodes/node3/lrm_status") as status:
+        status |= {"mode": "active", "state": "active"}
+    proxmox.then(10, online)
+    proxmox.then(60, scene("ha-healthy"))
+    report = proxmox.carry_out(RESUME, 3)
+    assert report.done
+    assert report.took_s > 60
+
+
+@pytest.mark.parametrize(
+    ("action", "force", "verdict"),
+    [(SUSPEND, (), "ok"), (MAINTENANCE, (), "failed"), (MAINTENANCE, ("ok-to-stop",), "ok")],
+)
+def test_a_guest_without_ha_stays_and_forbids_the_shutdown(tmp_path, action, force, verdict):
+    def without_ha(name):
+        recording = scene(name)
+        with recording.editing(".vmlist") as guests:
+            guests["ids"]["200"]["node"] = "node3"
+        return recording
+
+    proxmox = Proxmox(tmp_path, without_ha("ha-healthy"))
+    assert proxmox.effects(action, 3)[-1].endswith("stays on node3: not managed by HA")
+    proxmox.then(20, without_ha("ha-maintenance-on-node3"))
+    report = proxmox.carry_out(action, 3, *force)
+    assert (report.verdict, report.missing, report.ok_to_stop) == (verdict, "", "no")
+    assert "still has build (vm:200)" in report.why
+    assert "do NOT stop node3" in report.sentence
+
+
+def test_a_guest_that_no_other_node_may_run_is_a_refusal(tmp_path):
+    recording = scene("ha-healthy")
+    recording.files["ha/rules.cfg"] = "node-affinity: pin\n\tnodes node3\n\tresources ct:102\n\tstrict 1\n"
+    proxmox = Proxmox(tmp_path, recording)
+    assert list(proxmox.failures(SUSPEND, 3)) == ["resources"]
+    assert proxmox.carry_out(SUSPEND, 3).verdict == "refused"
+    assert not proxmox.ran
+
+
+@pytest.mark.parametrize("action", plan.ACTIONS)
+def test_nothing_is_requested_without_quorum_or_an_ha_master(tmp_path, action):
+    inquorate = Proxmox(tmp_path / "a", scene("ha-no-quorum"), off=(2, 3))
+    assert "quorum" in inquorate.failures(action, 1)
+    recording = scene("ha-healthy")
+    with recording.editing("ha/manager_status") as status:
+        status["timestamp"] -= 600
+    masterless = Proxmox(tmp_path / "b", recording)
+    assert masterless.failures(action, 1) == {"manager": "HA has no master"}
+    for proxmox in (inquorate, masterless):
+        assert proxmox.carry_out(action, 1, "quorum", "manager").verdict == "refused"
+        assert not proxmox.ran
+
+
+def test_a_maintenance_does_not_begin_if_the_node_could_not_be_stopped(tmp_path):
+    proxmox = Proxmox(tmp_path, scene("ha-maintenance-on-node3"))
+    assert "node3 is in maintenance" in proxmox.failures(MAINTENANCE, 2)["ok-to-stop"]
+    assert "ok-to-stop" not in proxmox.failures(SUSPEND, 2)
+
+
+def test_a_change_since_the_preflight_is_a_refusal(healthy):
+    confirmed = healthy.preflight(SUSPEND, 2)
+    healthy.play(scene("ha-maintenance-on-node3"))
+    report = healthy.draining.carry_out(OperationRequest(SUSPEND, 2), confirmed, print)
+    assert (report.verdict, report.why, healthy.ran) == ("refused", "the cluster has changed since the preflight", [])
+
+
+def test_only_a_suspension_or_a_resumption_can_have_nothing_to_do(tmp_path):
+    proxmox = Proxmox(tmp_path, scene("ha-maintenance-on-node3"))
+    assert proxmox.preflight(SUSPEND, 3).nothing == "node3 is already in maintenance mode, and empty"
+    assert proxmox.preflight(RESUME, 1).nothing == "node1 is not in maintenance mode"
+    assert not proxmox.preflight(MAINTENANCE, 3).nothing
+
+
+@pytest.mark.parametrize(
+    ("result", "verdict"),
+    [
+        (CommandResult(126, "this needs root"), "refused"),
+        (CommandResult(255, "timeout"), "failed"),
+        (CoroctlError("lost"), "unknown"),
+    ],
+)
+def test_a_command_that_goes_wrong_is_not_repeated(healthy, result, verdict):
+    healthy.result = result
+    assert healthy.carry_out(SUSPEND, 3).verdict == verdict
+    assert len(healthy.ran) == 1
+
+
+def test_a_loss_of_quorum_during_the_wait_is_no_success(healthy):
+    healthy.then(20, scene("ha-maintenance-on-node3"))
+    healthy.later[22] = lambda: setattr(healthy, "snapshot", healthy.snapshot._replace(quorate=False))
+    assert healthy.carry_out(SUSPEND, 3).missing == "the cluster has no quorum"
+
+
+def test_corolistener_comes_first_even_if_it_is_stopped(healthy):
+    nodes = tuple(node._replace(prio=100) for node in healthy.snapshot.nodes)
+    assert plan.applies(healthy.snapshot)
+    assert not plan.applies(healthy.snapshot._replace(nodes=nodes))
