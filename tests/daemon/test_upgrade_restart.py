@@ -1,12 +1,13 @@
 """Whose turn it is after a package upgrade, with real cores on virtual time, and the restart itself."""
 
 import asyncio
+from functools import cache
 
 import pytest
 
 from coroctl.daemon.preflight.observed import surveyed
 from coroctl.daemon.replica import upgrade
-from coroctl.daemon.replica.upgrade_turn import PENDING, STALLED, Reports, Wait, wait_of
+from coroctl.daemon.replica.upgrade_turn import PENDING, STALLED, Reports, Wait, failed_copies, wait_of
 from coroctl.daemon.service import systemctl
 from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.daemon.status.replica_report import ReplicaReport
@@ -20,17 +21,24 @@ OLD = NodeReport((SharedAlarm(PENDING),))
 NAMES = {1: "node1", 2: "node2", 3: "node3"}
 HEALTHY = {1: ReplicaHealth.PRIMARY, 2: ReplicaHealth.FOLLOWING, 3: ReplicaHealth.FOLLOWING}
 ALL_OLD = dict.fromkeys(NAMES, OLD)
+_cluster = cache(cluster_after)
 
 
-def waits(nodes, health=None, commands=""):
-    """Return what each node with an old server waits for. Node 1 is the master."""
-    cluster = cluster_after(f"{commands}\nend 16")
-    replicas = {node: ReplicaReport(1, state) for node, state in (HEALTHY | (health or {})).items() if state}
-    reports = Reports(nodes, replicas, NAMES)
+def seen_by(node, nodes, health=None, commands="", earlier_release=()):
+    """Return the node's context and reports. Node 1 is the master."""
+    cluster = _cluster(f"{commands}\nend 16")
+    replicas = {number: ReplicaReport(1, state) for number, state in (HEALTHY | (health or {})).items() if state}
+    current = {number: nodes.get(number, NodeReport())._replace(release="1") for number in NAMES}
+    reports = Reports(current | dict.fromkeys(earlier_release, NodeReport()), replicas, NAMES)
+    sim_node = cluster.sim_nodes[node]
+    return surveyed(sim_node.state, sim_node.clock.read(cluster.timeline.now)), reports
+
+
+def waits(nodes, health=None, commands="", failed=frozenset(), **more):
+    """Return what each node with an old server waits for."""
     found = {}
-    for node in filter(reports.is_pending, NAMES):
-        sim_node = cluster.sim_nodes[node]
-        wait = wait_of(surveyed(sim_node.state, sim_node.clock.read(cluster.timeline.now)), reports)
+    for node in (node for node, report in nodes.items() if report.alarms):
+        wait = wait_of(*seen_by(node, nodes, health, commands, **more), failed)
         found[node] = wait and wait.why.removeprefix("waiting ")
     return found
 
@@ -63,11 +71,40 @@ def test_an_offline_node_is_not_waited_for():
     assert found == {1: "for the restart on node3", 3: None}
 
 
+def test_a_reboot_of_a_node_whose_server_has_failed_releases_nobody():
+    failed = failed_copies(*seen_by(3, {3: OLD}, {2: ReplicaHealth.NOT_FOLLOWING}), frozenset())
+    failed = failed_copies(*seen_by(3, {3: OLD}, {2: None}, "6 off 2"), failed)
+    assert waits({3: OLD}, {2: None}, "6 off 2", failed) == {3: "until the database works on node2"}
+    assert not failed_copies(*seen_by(3, {3: OLD}), failed)
+
+
+def test_a_standby_that_cannot_connect_waits_for_no_copy_and_no_offline_node():
+    cut_off = {3: ReplicaHealth.NOT_FOLLOWING}
+    assert waits({3: OLD}, cut_off | {2: ReplicaHealth.NO_COPY}) == {3: None}
+    assert waits({3: OLD}, cut_off | {2: None}, "6 off 2", frozenset({2})) == {3: None}
+    assert waits({3: OLD}, cut_off | {2: ReplicaHealth.NOT_FOLLOWING}) == {3: "until the database works on node2"}
+
+
+def test_only_the_node_in_maintenance_restarts():
+    found = waits(ALL_OLD | {1: OLD._replace(work=(Work("maintenance", 3),))})
+    assert found == {3: None} | dict.fromkeys((1, 2), "for the end of the maintenance of node3")
+
+
+def test_the_primary_waits_for_standbys_that_cannot_announce_a_restart():
+    assert waits({1: OLD, 2: OLD}, earlier_release=(3,)) == {1: "for the upgrade of coroctl on node3", 2: None}
+
+
+def test_the_nodes_behind_a_stalled_one_stall_too():
+    assert not wait_of(*seen_by(1, ALL_OLD)).may_stall
+    assert wait_of(*seen_by(1, ALL_OLD | {2: NodeReport((SharedAlarm(STALLED),))})).may_stall
+
+
 def test_nobody_restarts_during_a_pause_or_a_switchover():
     paused = OLD._replace(pause=ServicePause._make([0] * len(ServicePause._fields)))
     assert set(waits(ALL_OLD | {1: paused}).values()) == {"for the end of the pause"}
-    switching = OLD._replace(work=(Work("switchover", 2),))
-    assert set(waits(ALL_OLD | {1: switching}).values()) == {"until the master role has settled"}
+    for kind in ("switchover", "drill"):
+        switching = OLD._replace(work=(Work(kind, 2),))
+        assert set(waits(ALL_OLD | {1: switching}).values()) == {"until the master role has settled"}
     assert waits({2: OLD}, commands="6 off 1\n6 off 3") == {2: "until the master role has settled"}
 
 
@@ -78,11 +115,13 @@ class Node:
         self.standby = standby
         self.turn = None
         self.restarts = []
+        self.restart_helps = True
         self.state = cluster_after("end 16").sim_nodes[2].state
         self.restart = upgrade.UpgradeRestart(standby.tasks, standby.watch, lambda: None, self._note, lambda: None)
         for name in ("NOTICE_S", "LOOK_S", "RETRY_S"):
             monkeypatch.setattr(upgrade, name, 0.01)
         monkeypatch.setattr(upgrade, "wait_of", lambda *_: self.turn)
+        monkeypatch.setattr(upgrade, "failed_copies", lambda *_: frozenset())
         monkeypatch.setattr(systemctl, "run", self._systemctl)
 
     def program(self, prepare):
@@ -108,7 +147,8 @@ class Node:
         if words[0] == "show":
             return 0, "ActiveState=active"
         self.restarts.append((words, self.standby.reports[N9].health, dict(self.restart.warnings())))
-        self.standby.program("echo 5 1000")
+        if self.restart_helps:
+            self.standby.program("echo 5 1000")
         return 0, ""
 
 
@@ -147,4 +187,15 @@ async def test_a_turn_that_has_ended_during_the_checkpoint_is_not_used(standby, 
     standby.watch.follow(standby.cluster, MASTER, COMMITS)
     await node.until_warned(PENDING, "a pause")
     assert not node.restarts
+    await standby.tasks.close()
+
+
+@as_root
+async def test_a_restart_that_does_not_help_is_not_repeated(standby, monkeypatch):  # noqa: F811
+    node = Node(standby, monkeypatch)
+    node.restart_helps = False
+    node.program("true")
+    standby.watch.follow(standby.cluster, MASTER, COMMITS)
+    await node.until(lambda: "has not helped" in dict(node.restart.warnings()).get(PENDING, ""))
+    assert len(node.restarts) == 1
     await standby.tasks.close()

@@ -51,6 +51,7 @@ def test_files_that_would_not_start_are_found_without_a_reload(pair):
         "needs-restart": "shared_preload_libraries",
     }
     assert with_line(master, "postgresql.conf", "huge_pages = on") == {"needs-restart": "huge_pages"}
+    assert "nothing is archived" in with_line(master, "postgresql.conf", "archive_mode = on")["archive-stalled"]
     assert with_line(master, "pg_hba.conf", "hostssl all all ::1/128 md5") == {}
     (standby.folder / "pg_hba.conf").chmod(0)
     assert "cannot read" in standby.findings()["would-not-start"]

@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import tempfile
 from pathlib import Path
 
@@ -172,6 +173,29 @@ def test_wal_on_another_file_system_is_set_aside_there_even_after_the_gap_was_co
         fill_the_gap(old)
         old.stop()
     must_roll_forward(new, backup)
+
+
+@slow
+@pytest.mark.privileged
+def test_wal_that_does_not_fit_is_neither_copied_nor_deleted(nodes):
+    old, new, _ = nodes
+    backlog = exceed_the_limit(old, new)
+    old.crash()
+    hand_over(old, new, 2)
+    folder = unarchived.folder(old.instance)
+    folder.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m,mode=777", "small", folder], check=True)
+    try:
+        old.learn(new, 2)
+        old.start("standby")
+        old.wait_status(1, "must be set aside")
+        assert not list(folder.iterdir())
+        assert all((old.instance.wal / name).exists() for name in backlog)
+        subprocess.run(["mount", "-o", "remount,size=200m", folder], check=True)
+        old.wait_following(new, 2)
+        assert min(backlog) in unarchived.names(old.instance)
+    finally:
+        subprocess.run(["umount", "--lazy", folder], check=True)
 
 
 @slow

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.preflight.observed import surveyed
-from coroctl.daemon.replica.upgrade_turn import PENDING, STALLED, Wait, wait_of
+from coroctl.daemon.replica.upgrade_turn import PENDING, STALLED, Wait, failed_copies, wait_of
 from coroctl.daemon.service import systemctl
 from coroctl.daemon.service.server_handover import SERVICE, STANDBY
 from coroctl.daemon.service.systemctl import ServiceError
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.replica.watch import ReplicaWatch
     from coroctl.daemon.worker_thread import Tasks
     from coroctl.decision.state import State
+    from coroctl.model import NodeId
 
 NOTICE_S = 8.0
 """For how long a node announces its restart first. That is longer than the time between two calls of `status`, so the
@@ -31,6 +32,7 @@ LOOK_S = 0.5
 RETRY_S = 5.0
 STALLED_US = 60 * SECOND
 _SOON = Wait("the restart is about to begin", may_stall=False)
+_IN_VAIN = Wait("a restart has not helped: the server's program differs from the installed postgres")
 
 
 class UpgradeRestart:
@@ -51,10 +53,15 @@ class UpgradeRestart:
         self._task: asyncio.Task[None] | None = None
         self._wait: Wait | None = None
         self._hindered_since: int | None = None
+        self._failed: frozenset[NodeId] = frozenset()
+        self._is_unconfirmed = False
+        """True from a restart until the server is seen to work with the installed program."""
 
     def stepped(self, state: State) -> None:
         """Call this after every whole step of the core."""
         self._state = state
+        if self._replica.is_working and not self._replica.is_replaced:
+            self._is_unconfirmed = False
         if self._replica.is_replaced and (self._task is None or self._task.done()):
             self._task = self._tasks.begin(self._run())
 
@@ -81,6 +88,7 @@ class UpgradeRestart:
             if failure:
                 self._tell(Wait(failure))
                 await asyncio.sleep(RETRY_S)
+        self._failed = frozenset()
         self._tell(None)
 
     async def _restart(self, unit: str) -> str:
@@ -97,6 +105,7 @@ class UpgradeRestart:
             self._changed()
             # Unlike `restart`, this cannot start a unit that a promotion or a demotion has just stopped.
             code, text = await systemctl.run("try-restart", "--", unit, timeout_s=None)
+        self._is_unconfirmed = code == 0
         return f"the restart of {unit} has failed: {text}" if code else ""
 
     def _unit(self) -> str:
@@ -105,7 +114,11 @@ class UpgradeRestart:
 
     def _wait_for_turn(self) -> Wait | None:
         assert self._state is not None
-        return wait_of(surveyed(self._state, now_us()), self._reports())
+        if self._is_unconfirmed:  # Otherwise a wrapper around postgres would be restarted for ever.
+            return _IN_VAIN
+        ctx = surveyed(self._state, now_us())
+        self._failed = failed_copies(ctx, self._reports(), self._failed)
+        return wait_of(ctx, self._reports(), self._failed)
 
     def _tell(self, wait: Wait | None) -> None:
         if wait is None or not wait.may_stall:

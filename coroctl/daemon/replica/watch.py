@@ -68,6 +68,11 @@ class ReplicaWatch:
         self.is_replaced = False
         """Whether the last `status` has found that the server runs a program which a package has replaced."""
 
+    @property
+    def is_working(self) -> bool:
+        """Whether the last `status` has succeeded."""
+        return self._report is not None and self._report.position is not None
+
     def follow(self, cluster: Cluster, master: ConfirmedMaster | None, commits: Commits | None) -> None:
         """Take in the loaded configuration, and what the core says. Call it after every whole step of the core."""
         is_same = cluster is self._cluster and master == self._master and commits == self._commits

@@ -103,6 +103,10 @@ def _ask_server(instance: Instance, known: cluster.Cluster, noted: str) -> Answe
     return Answer(OK, f"{timelines.term_at(wal.lineage(instance, wal.known_timelines(instance)[0]), end)} {end}")
 
 
+def is_rebuilding(instance: Instance) -> bool:
+    return _last_note(instance).doing is Doing.REBUILDING
+
+
 def why_held(instance: Instance) -> str:
     last = _last_note(instance)
     return last.text if last.doing is Doing.HOLDING else ""

@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, server, upstream
+from coroctl.recipes.postgresql import cluster, report, server, upstream
 from coroctl.recipes.postgresql.health import findings, trial_start
 from coroctl.recipes.postgresql.health.inspection import Kind
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
@@ -65,6 +65,8 @@ def _is_held(lock: int) -> bool:
 
 def is_pending(instance: Instance) -> bool:
     """Return True if the server runs another program than a start would. It may then fail to load any library."""
+    if report.is_rebuilding(instance):  # That ends with a new server, and a restart would throw away hours of copying.
+        return False
     pid = server.pid_file(instance).pid
     with suppress(OSError):  # No server runs, or the package was removed.
         is_replaced = not Path(f"/proc/{pid}/exe").samefile(instance.programs / "postgres")

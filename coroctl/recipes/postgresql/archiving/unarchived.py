@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import errno
+import shutil
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from coroctl import words
 from coroctl.recipes.postgresql import files, timelines, wal
 from coroctl.recipes.postgresql.archiving import archive_record
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from coroctl.recipes.postgresql.archiving.archive_record import Record
-    from coroctl.recipes.postgresql.instance import Instance
     from coroctl.recipes.postgresql.kept_wal import KeptWal
     from coroctl.recipes.postgresql.timelines import Tip
 
@@ -41,15 +43,28 @@ def rescue(instance: Instance, nodeid: int, theirs: KeptWal, masters_record: Rec
     tip = wal.tip(instance)
     redo = timelines.parse_lsn(instance.control_data()["Latest checkpoint's REDO location"])
     wanted = [name for name in doubtful if _is_in_masters_history(instance, name, tip, theirs)]
+    if not wanted:
+        return
+    # This node replays from `redo` on, and a rewind reads only WAL that the master has, too.
+    movable = {name for name in wanted if wal.segment_begin(name, size) + size <= redo and name not in theirs.names}
+    _require_room(instance, wanted, movable, size)
     for name in wanted:
-        # This node replays from `redo` on, and a rewind reads only WAL that the master has, too.
-        if wal.segment_begin(name, size) + size <= redo and name not in theirs.names:
+        if name in movable:
             _move(instance, name)
         else:
             copy(instance, name)
-    if wanted:
-        files.sync(_made_folder(instance))
-        print(f"the archive may lack the WAL from {wanted[0]} to {wanted[-1]}: see {folder(instance)}", flush=True)
+    files.sync(_made_folder(instance))
+    print(f"the archive may lack the WAL from {wanted[0]} to {wanted[-1]}: see {folder(instance)}", flush=True)
+
+
+def _require_room(instance: Instance, wanted: list[str], movable: set[str], size: int) -> None:
+    """Raise PostgresError if the copies would take more than half of the free space, which the database needs, too."""
+    target = _made_folder(instance)
+    renamed = movable if target.stat().st_dev == instance.wal.stat().st_dev else set()
+    needed = size * sum(name not in renamed and not (target / name).exists() for name in wanted)
+    if needed > shutil.disk_usage(target).free // 2:
+        remedy = "make room there, or replace that folder with a link to a larger disk"
+        raise PostgresError(f"{words.size(needed)} of unarchived WAL must be set aside in {target}: {remedy}")
 
 
 def copy(instance: Instance, name: str) -> None:

@@ -66,6 +66,7 @@ SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings, pg_conf_load_time() A
     ARRAY(SELECT concat(coalesce(to_jsonb(one) ->> 'file_name', 'pg_hba.conf'), ', line ', line_number, ': ', error)
         FROM pg_hba_file_rules one WHERE type IS NULL) AS hba_errors,
     ARRAY({rules}) AS rules, current_setting('hba_file') AS hba_file, current_setting('ssl')::bool AS has_tls,
+    current_setting('archive_mode') <> 'off' AS is_archiving,
     EXISTS (SELECT FROM pg_stat_wal_receiver WHERE conninfo ~ 'channel_binding=disable') AS is_unbound,
     ARRAY(SELECT ARRAY[concat_ws(' in ', 'the role ' || rolname, 'the database ' || datname), split_part(one, '=', 2)]
         FROM pg_db_role_setting LEFT JOIN pg_roles ON pg_roles.oid = setrole
@@ -97,6 +98,7 @@ class _Facts(NamedTuple):
     rules: list[list[Any]]
     hba_file: str
     has_tls: bool
+    is_archiving: bool
     is_unbound: bool
     commit_modes: list[tuple[str, str]]
     """For whom ALTER ROLE or ALTER DATABASE has set synchronous_commit, and to what."""
@@ -226,6 +228,9 @@ def _unsupported(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[
 
 
 def _archive(instance: Instance, facts: _Facts) -> Iterator[Finding]:
+    # A standby that was promoted before its restart has silently ended the archiving of its predecessor.
+    if not facts.is_archiving and facts.settings.get("archive_mode", "off").lower() in (*_DURABLE, "always"):
+        yield Kind.ARCHIVE_STALLED, "nothing is archived until the primary is restarted with the saved archive_mode"
     if record := archive_record.read(instance):
         if record.gap:
             yield Kind.ARCHIVE_GAP, record.gap

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
 _MOVE_S = 3.0
 _WILDCARDS = frozenset({"*", "0.0.0.0", "::"})
+_LOOPBACK = frozenset({"localhost", "127.0.0.1", "::1"})
 _AFTER_RELOAD = """\
 SELECT json_build_array(current_setting('synchronous_standby_names'), current_setting('listen_addresses'),
     (SELECT setting FROM pg_file_settings WHERE lower(name) = 'listen_addresses' ORDER BY seqno DESC LIMIT 1),
@@ -128,7 +129,7 @@ def _missing_address(instance: Instance, running: list[str], saved: list[str]) -
     for host in saved:
         if host in _WILDCARDS and _WILDCARDS.isdisjoint(running):
             return host
-        if host not in _WILDCARDS and server.can_bind(host, instance.port):
+        if host not in _WILDCARDS | _LOOPBACK and server.can_bind(host, instance.port):
             return host
     return ""
 
