@@ -59,7 +59,7 @@ FIRST_STEPS: Final = {
     ),
     "do-watch-ha": ("wait for the migration, or find out why it fails; see `ha-manager status`", "not-moved-yet"),
     "do-ha-maintenance": (
-        "run `ha-manager crm-command node-maintenance enable {name}`",
+        "run `coroctl maintenance {name}`, or `ha-manager crm-command node-maintenance enable {name}`",
         "policy-freezes taken-over/recovery",
     ),
     "do-ask-ceph": ("ask `ceph osd ok-to-stop` and `ceph mon ok-to-stop` about the node's daemons", "ceph"),

@@ -111,6 +111,7 @@ def pve(root, changed, question, snapshot=PVE):
 
 GROUPED = {"ha/resources.cfg": "vm: 100\n\tgroup g\n"}
 PINNED = "node-affinity: r\n\tresources vm:100\n\tnodes n1\n\tstrict 1\n"
+AVOIDED = "node-affinity: a\n\tresources vm:100\n\taffinity negative\n\tnodes {}\n\tstrict {}\n"
 APART = "resource-affinity: s\n\tresources vm:100,vm:101\n\taffinity negative\n"
 UPGRADED = "pve-vm-9.0/200:5:c:running:0:1010:2\npve2.3-vm/200:0:c:stopped:0:1000:2\n"
 
@@ -128,6 +129,9 @@ UPGRADED = "pve-vm-9.0/200:5:c:running:0:1010:2\npve2.3-vm/200:0:c:stopped:0:100
         (GROUPED | {"ha/groups.cfg": "group: g\n\tnodes n1\n\trestricted 1\n"}, [("vm:100", "no-allowed-node")]),
         ({"ha/rules.cfg": PINNED}, [("vm:100", "no-allowed-node")]),
         ({"ha/rules.cfg": PINNED + "\tdisable 1\n"}, [("vm:100", 3)]),
+        ({"ha/rules.cfg": AVOIDED.format("n3", 0)}, [("vm:100", 2)]),
+        ({"ha/rules.cfg": AVOIDED.format("n2,n3", 0)}, [("vm:100", 3)]),
+        ({"ha/rules.cfg": AVOIDED.format("n2,n3", 1)}, [("vm:100", "no-allowed-node")]),
         ({"ha/rules.cfg": PINNED.replace("n1", "n1,n2") + "\n" + APART}, [("vm:100", "no-allowed-node")]),
     ],
 )
@@ -148,7 +152,8 @@ def test_the_watchdog_resets_the_last_node_of_proxmox(tmp_path):
         ({}, YES),
         ({".rrd": FILES[".rrd"] + "pve-vm-9.0/101:9:b:running:0:200\n"}, "unknown guests-unknown"),
         ({".vmlist": FILES[".vmlist"].replace("n2", "other")}, "unknown guests-unknown"),
-        ({"ha/rules.cfg": PINNED + "\taffinity negative\n"}, "unknown manager-unknown"),
+        ({"ha/rules.cfg": PINNED + "\taffinity sideways\n"}, "unknown rule-unknown"),
+        ({"ha/rules.cfg": PINNED.replace("vm:100", "vm:999") + "\taffinity sideways\n"}, YES),
         ({".rrd": ""}, "unknown guests-unknown"),
         ({".vmlist": ""}, "unknown manager-unknown"),
     ],

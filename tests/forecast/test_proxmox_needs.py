@@ -102,6 +102,13 @@ def test_every_node_that_ha_may_choose_needs_a_replica(tmp_path):
     assert hindrances(pve.write(tmp_path)) == ["disks-copied", "local-disk"]
 
 
+def test_an_unknown_rule_does_not_hide_the_loss_of_another_guest(tmp_path):
+    pve = sample()
+    pve.files["ha/rules.cfg"] = "future-affinity: a\n\tresources vm:101\n"
+    pve.guests[100].storage = "local-lvm"
+    assert hindrances(pve.write(tmp_path)) == ["disks-copied", "local-disk"]
+
+
 def test_only_the_basic_scheduler_ignores_memory(tmp_path):
     pve = sample(3)
     pve.guests[100].memory = pve.guests[101].memory = 40 * GIB

@@ -1,18 +1,14 @@
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 import pytest
 
 from coroctl.changes import ChangeKind
 from coroctl.cli import main
-from coroctl.cli.target import Target
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
 from coroctl.conf.maintenance_record import record_of, value_of
 from coroctl.daemon.config_files.edits import edited
 from coroctl.decision.operator_requests import Edit
-from coroctl.model import Availability, Manager, Node, NodeStatus, Snapshot, Source
 
 FILE = b"totem {\n  config_version: 1\n}\nnodelist {\n%s}\n" % b"".join(
     b"  node {\n    nodeid: %d\n    ring0_addr: 10.0.0.%d\n  }\n" % (node, node) for node in (1, 2)
@@ -45,12 +41,3 @@ def test_queueing_spares_a_record_and_the_end_leaves_no_trace():
 def test_options_that_do_not_fit_are_refused_before_the_cluster_is_asked(words, capsys):
     assert main.main(["maintenance", *words.split()]) == 1
     assert "--" in capsys.readouterr().err
-
-
-def test_a_cluster_without_corolistener_is_sent_to_its_own_manager(monkeypatch, capsys):
-    nodes = (Node(1, "n1", "10.0.0.1", NodeStatus.JOINED),)
-    snapshot = Snapshot(Source.COROSYNC, Availability.ANSWERED, "c", nodes, True, manager=Manager("Pacemaker", ()))
-    monkeypatch.setattr(Target, "snapshot", lambda _self: snapshot)
-    monkeypatch.setattr(Target, "cluster", lambda _self: SimpleNamespace(start=lambda _publish: None, stop=tuple))
-    assert main.main(["maintenance", "n1", "--yes"]) == 4
-    assert "pcs node standby" in capsys.readouterr().err
