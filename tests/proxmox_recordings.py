@@ -13,7 +13,9 @@ import time
 from contextlib import contextmanager
 from pathlib import Path
 
+from coroctl.sources.managers.forecast import ask_here
 from coroctl.sources.managers.proxmox import local
+from tests.forecast.test_ok_to_stop import cluster
 
 FOLDER = Path(__file__).parent / "data/proxmox"
 DAY_S = 86400
@@ -36,6 +38,11 @@ class Recording:
         content = json.loads(self.files[name])
         yield content
         self.files[name] = json.dumps(content)
+
+    def agent(self, node, age_s=None, **changes):
+        """Change keys of a node's lrm_status. `age_s`: how long ago it was written."""
+        with self.editing(f"nodes/{node}/lrm_status") as status:
+            status |= changes if age_s is None else {**changes, "timestamp": self.now - age_s}
 
     def write(self, root):
         """Write the files below `root` in place of an earlier scene, as if they were recorded now. Return `root`."""
@@ -67,4 +74,11 @@ class Recording:
 
     def guests(self, root):
         """Write the files, and return the answer to a forecast's request ``guests``."""
-        return local.listing(self.write(root) / "etc/pve")
+        return ask_here("guests", (), self.write(root))
+
+
+def cluster_with(manager, off=()):
+    """Return the snapshot of node1, whose corosync lacks the nodes with the IDs `off`."""
+    snapshot = cluster(3, off=off)
+    nodes = tuple(node._replace(name=f"node{node.nodeid}") for node in snapshot.nodes)
+    return snapshot._replace(nodes=nodes, manager=manager)

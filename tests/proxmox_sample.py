@@ -1,5 +1,6 @@
 """Write the files of a node of Proxmox VE with any number of guests. Needs only the standard library.
 
+This is for what the recordings of `tests.proxmox_recordings` lack: many guests, their disks, replication and Ceph.
 In a test, change the fields of a `Sample`, and call `write`. On a lab node, run this file: ``python3 FILE GUESTS``
 writes to /, and keeps the time stamps fresh.
 """

@@ -77,7 +77,8 @@ def _is_manager_unknown(snapshot: Snapshot) -> bool:
     if (manager := snapshot.manager) is None:
         return snapshot.has_manager
     # One that is stopped or silent reports a problem, and no nodes.
-    return is_unexamined(manager) or (manager.losses is None and bool(manager.problems) and not manager.nodes)
+    is_absent = manager.losses is None and bool(manager.problems) and not manager.nodes
+    return is_absent or manager.is_read_only or is_unexamined(manager)
 
 
 def is_unexamined(manager: Manager) -> bool:

@@ -28,6 +28,14 @@ class Quorum(NamedTuple):
     tie_breaker: str = ""
     """With auto_tie_breaker: lowest, highest, or node IDs; otherwise, or if not known, empty."""
 
+    @property
+    def ring(self) -> int:
+        """The sequence number of the membership, which rises with every change; 0 if it is not known."""
+        try:
+            return int(self.ring_id.partition(".")[2], 16)
+        except ValueError:
+            return 0
+
 
 class Qdevice(NamedTuple):
     """The quorum device that this node's corosync has configured."""

@@ -199,6 +199,16 @@ class Manager(NamedTuple):
     fitness: tuple[Fitness, ...] = ()
     last_change: LastChange | None = None
     storage_faults: tuple[StorageFault, ...] = ()
+    absent: Annotated[tuple[tuple[str, str], ...], dict] = ()
+    """By name, the nodes that take no part in /etc/pve: ``offline``; ``joining``, which is the same just after a change
+    of corosync's membership; or ``stale``, if the node is listed as online but no longer writes."""
+    ring: int | None = None
+    """The number of corosync's membership when /etc/pve was read; None if not known."""
+
+    @property
+    def is_read_only(self) -> bool:
+        """Whether /etc/pve is, so that the states of nodes and resources are only the last ones that HA has written."""
+        return ("read-only", "") in self.problems
 
     @property
     def basis(self) -> object:
@@ -215,7 +225,8 @@ class Manager(NamedTuple):
     @property
     def has_outage(self) -> bool:
         """Whether a resource is down, other than a fence device. Without an HA master, guests may well be running."""
-        return any(one.is_down and one.kind != "fence-device" and one.cause != "no-master" for one in self.resources)
+        down = (resource for resource in self.resources if resource.is_down and not self.is_read_only)
+        return any(resource.kind != "fence-device" and resource.cause != "no-master" for resource in down)
 
     @property
     def has_services(self) -> bool:

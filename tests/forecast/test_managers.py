@@ -103,7 +103,7 @@ def pve(root, changed, question, snapshot=PVE):
     for name, text in (FILES | changed).items():
         (root / "etc/pve" / name).write_text(text)
     listing = run_script(root, "guests").decode()
-    here = forecasts(snapshot, [question], lambda verb, events: ask_here(verb, events, root / "etc/pve"))
+    here = forecasts(snapshot, [question], lambda verb, events: ask_here(verb, events, root))
     assert "secret" not in listing
     assert here == forecasts(snapshot, [question], lambda *_: listing)
     return here[0]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.model import Manager
 from coroctl.sources.remote.manager_reports import manager_in
-from coroctl.sources.remote.reports import _sections
+from coroctl.sources.sections import sections_in
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -89,7 +89,7 @@ class Cib:
         return self._script("old=$1; report_pacemaker; section end", old)
 
     def manager(self) -> Manager:
-        found = manager_in(_sections(self.report().encode()))
+        found = manager_in(sections_in(self.report().encode()))
         assert isinstance(found, Manager)
         return found
 

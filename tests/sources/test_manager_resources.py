@@ -11,12 +11,12 @@ import pytest
 
 from coroctl.analysis.alarms import State, alarms, all_alarms, judge
 from coroctl.cli.commands import check, status
-from coroctl.model import Manager, NodeId, Snapshot
+from coroctl.model import Manager, Snapshot
 from coroctl.sources.managers.pacemaker import status as pacemaker
 from coroctl.sources.managers.reader import ManagerReader, fitted
 from coroctl.sources.snapshot_json import from_json, to_json
 from tests.alarms.build import NOW, WELL
-from tests.sources.test_managers import PLAIN, RECORDED, Proxmox, recorded
+from tests.sources.test_managers import PLAIN, RECORDED, recorded
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -263,50 +263,6 @@ def test_status_and_its_json() -> None:
     assert from_json(document).manager == snapshot.manager
     del document["manager"]["resources"], document["manager"]["other_nodes"]
     assert states(from_json(document).manager) == {}
-
-
-def test_the_guests_of_proxmox(tmp_path: Path) -> None:
-    pve = Proxmox(tmp_path)
-    words = {101: "started", 102: "stopped", 103: "migrate", 104: "recovery", 105: "stopped"}
-    pve.manager(service_status={f"vm:{n}": {"node": "pve3", "state": one, "running": 1} for n, one in words.items()})
-    pve.write("ha/resources.cfg", "vm: 102\n\tcomment x\n\tstate stopped\n\nvm: 105\n\nct: 7\n\tstate ignored\n")
-    assert list(states(pve.read()).values()) == ["unmanaged", "running", "disabled", "moving", "stopped", "starting"]
-    expected = ["vm:104 is not running: no node can take it over from pve3"]
-    assert checked(PLAIN._replace(manager=pve.read()._replace(losses=()))) == (check.CRITICAL, expected)
-
-
-def test_guests_are_unmanaged_while_a_disarmed_ha_ignores_them(tmp_path: Path) -> None:
-    pve = Proxmox(tmp_path)
-    services = {"vm:101": {"node": "pve3", "state": "started"}}
-    pve.manager(service_status=services, disarm={"mode": "ignore", "state": "disarmed"})
-    assert states(pve.read()) == {"vm:101": "unmanaged"}
-
-
-def test_an_idle_node_has_time_to_acquire_its_lock(tmp_path: Path) -> None:
-    pve = Proxmox(tmp_path)
-    pve.write("nodes/pve3/lrm_status", pve.lrm(state="wait_for_agent_lock"))
-    pve.manager(service_status={"vm:101": {"node": "pve1", "state": "migrate", "target": "pve3"}})
-    assert pve.read().state_of(NodeId(3)) == "idle"
-    pve.manager(service_status={"vm:101": {"node": "pve3", "state": "started"}})
-    pve.write("ha/resources.cfg", "vm: 101\n")
-    assert pve.read().state_of(NodeId(3)) == "idle"
-    os.utime(pve.pve / "ha/resources.cfg", (1, 1))
-    assert pve.read().state_of(NodeId(3)) == "waiting"
-
-
-def test_ha_daemons_are_needed_only_for_guests(tmp_path: Path) -> None:
-    pve = Proxmox(tmp_path)
-    pve.write("nodes/pve3/lrm_status", pve.lrm(state="wait_for_agent_lock"))
-    assert pve.read().state_of(NodeId(3)) == "waiting"
-    pve.manager(service_status={}, timestamp=1)
-    pve.write("nodes/pve3/lrm_status", pve.lrm(timestamp=1))
-    assert checked(PLAIN._replace(manager=pve.read())) == (check.OK, [])
-    pve.write("ha/manager_status", "")
-    pve.write("ha/resources.cfg", "vm: 101\n")
-    assert checked(PLAIN._replace(manager=pve.read())) == (check.OK, [])
-    os.utime(pve.pve / "ha/resources.cfg", (1, 1))
-    expected = ["HA has guests, but no node is HA master: VMs are not recovered"]
-    assert checked(PLAIN._replace(manager=pve.read())) == (check.CRITICAL, expected)
 
 
 def utilized(tag: str, attribute: str, **cpus: int) -> str:

@@ -1,28 +1,24 @@
-"""What Pacemaker and Proxmox VE tell: recorded answers of the one, files in the format of the other."""
+"""What Pacemaker tells in its recorded answers, and how a cluster manager is asked."""
 
 from __future__ import annotations
 
-import json
 import subprocess
 import threading
-import time
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from coroctl.analysis.alarms import Kind, alarms
 from coroctl.cli.commands import status
-from coroctl.model import Manager, MissingData, NodeId, NodeStatus, Snapshot
+from coroctl.model import Manager, MissingData, NodeStatus, Snapshot
 from coroctl.sources.live import Watch
 from coroctl.sources.managers import reader
 from coroctl.sources.managers.pacemaker import status as pacemaker
-from coroctl.sources.managers.proxmox.local import Reader
 from coroctl.sources.managers.reader import ManagerReader
 from coroctl.sources.run_command import ProgramFailed
 from coroctl.tui.presenters import node as node_presenter
 from coroctl.tui.presenters import overview
-from tests.alarms.build import NOW, ONE, TWO, WELL
+from tests.alarms.build import NOW, TWO, WELL
 from tests.tui.test_presenters import view
 
 RECORDED = Path(__file__).parents[1] / "data/pacemaker"
@@ -120,137 +116,6 @@ def test_a_frozen_pacemaker_is_an_alarm(tmp_path: Path, monkeypatch: pytest.Monk
     (tmp_path / "proc/7").mkdir(parents=True)
     (tmp_path / "proc/7/stat").write_text(f"7 (pacemakerd) T {'0 ' * 21}")
     assert told(pacemaker.ask(0.05, tmp_path)) == {"pacemaker.silent": text}
-
-
-MEMBERS = """\
-{{
-"nodename": "pve1",
-"version": 12,
-"cluster": {{ "name": "home", "version": 7, "nodes": 3, "quorate": 1 }},
-"nodelist": {{
-  "pve1": {{ "id": 1, "online": 1, "ip": "10.0.0.1"}},
-  "pve2": {{ "id": 2, "online": 1, "ip": "10.0.0.2"}},
-  "pve3": {{ "id": 3, "online": {online}, "ip": "10.0.0.3"}}
-  }}
-}}
-"""
-"""As cfs_create_memberlist_msg in pve-cluster writes it."""
-CONF = "totem {\n  version: 2\n  config_version: 7\n}\n"
-
-
-class Proxmox:
-    """The files of a node of Proxmox VE, in which HA runs one VM on each of three nodes."""
-
-    def __init__(self, root: Path) -> None:
-        self.root = root
-        self.pve = root / "etc/pve"
-        for name in ("pve1", "pve2", "pve3"):
-            self.write(f"nodes/{name}/lrm_status", self.lrm())
-        self.write(".members", MEMBERS.format(online=1))
-        self.write("corosync.conf", CONF)
-        self.write(".vmlist", {"ids": {f"10{n}": {"node": f"pve{n}", "type": "qemu"} for n in (1, 2, 3)}})
-        for n in (1, 2, 3):
-            self.write(f"nodes/pve{n}/qemu-server/10{n}.conf", "memory: 512\n")
-        (root / "etc/corosync").mkdir()
-        (root / "etc/corosync/corosync.conf").write_text(CONF)
-        self.manager()
-
-    def write(self, name: str, content: str | dict[str, Any]) -> None:
-        (self.pve / name).parent.mkdir(parents=True, exist_ok=True)
-        (self.pve / name).write_text(content if isinstance(content, str) else json.dumps(content))
-
-    def lrm(self, **how: object) -> dict[str, object]:
-        return {"state": "active", "mode": "active", "results": {}, "timestamp": int(time.time()), **how}
-
-    def manager(self, **how: object) -> None:
-        """Write what the HA master writes."""
-        services = {
-            f"vm:10{number}": {"node": f"pve{number}", "state": "started", "running": 1, "uid": "x"}
-            for number in (1, 2, 3)
-        }
-        nodes = {"pve1": "online", "pve2": "online", "pve3": "online"}
-        status = {"master_node": "pve2", "timestamp": int(time.time()), "node_status": nodes}
-        self.write("ha/manager_status", {**status, "service_status": services, **how})
-
-    def read(self) -> Manager:
-        found = Reader(self.root).read()
-        assert found is not None
-        return found
-
-
-@pytest.fixture
-def pve(tmp_path: Path) -> Proxmox:
-    return Proxmox(tmp_path)
-
-
-def test_a_healthy_proxmox(pve: Proxmox) -> None:
-    found = pve.read()
-    expected = "Proxmox VE: HA master pve2, fencing armed, /etc/pve writable, corosync.conf version 7"
-    assert found.summary == expected
-    assert [(one.node, one.state) for one in found.nodes] == [(1, "active"), (2, "active"), (3, "active")]
-    assert told(found) == {}
-
-
-def test_where_ha_has_no_vms_nothing_is_missing(pve: Proxmox) -> None:
-    pve.manager(service_status={}, timestamp=1)
-    pve.write("nodes/pve1/lrm_status", pve.lrm(state="wait_for_agent_lock"))
-    found = pve.read()
-    assert found.summary.startswith("Proxmox VE: HA master pve2 (idle), fencing standby")
-    assert found.state_of(ONE) == "idle"
-    assert told(found) == {}
-    (pve.pve / "ha/manager_status").unlink()
-    assert pve.read().summary.startswith("Proxmox VE: HA not used, /etc/pve writable")
-
-
-def test_a_node_that_is_fenced(pve: Proxmox) -> None:
-    pve.write(".members", MEMBERS.format(online=0))
-    pve.manager(node_status={"pve1": "maintenance", "pve2": "online", "pve3": "fence"})
-    assert list(told(pve.read())) == ["proxmox.fence", "proxmox.maintenance"]
-    pve.manager(node_status={"pve1": "online", "pve2": "online", "pve3": "unknown"})
-    found = pve.read()
-    waits = "vm:103 is unavailable: waiting for pve3 to be fenced"
-    assert (found.state_of(NodeId(3)), told(found)) == ("offline", {"proxmox.resource-stopped": waits})
-
-
-def test_parts_of_ha_that_have_died(pve: Proxmox) -> None:
-    pve.manager(timestamp=int(time.time()) - 60)
-    pve.write("nodes/pve1/lrm_status", pve.lrm(timestamp=int(time.time()) - 60))
-    pve.write("nodes/pve3/lrm_status", pve.lrm(state="lost_agent_lock"))
-    assert set(told(pve.read())) == {"proxmox.no-master", "proxmox.silent", "proxmox.no-lock"}
-
-
-def test_ha_that_does_not_recover_vms(pve: Proxmox) -> None:
-    pve.manager(
-        disarm={"mode": "freeze", "state": "disarmed"}, service_status={"vm:101": {"node": "pve1", "state": "error"}}
-    )
-    found = pve.read()
-    assert dict(found.facts)["fencing"] == "disarmed"
-    assert told(found) == {
-        "proxmox.disarmed": "HA is disarmed: VMs are not recovered after a failure",
-        "proxmox.service-error": "HA has given up on vm:101: it is in the error state",
-    }
-
-
-def test_without_quorum_etc_pve_is_read_only_and_what_ha_wrote_is_old(pve: Proxmox) -> None:
-    pve.manager(timestamp=1)
-    (pve.pve / "nodes").chmod(0o555)
-    found = pve.read()
-    assert found.nodes == ()
-    assert list(told(found)) == ["proxmox.read-only"]
-    assert told(found, quorate=False) == {}, "the alarm about quorum says it"
-
-
-def test_another_corosync_conf_than_proxmox_has(pve: Proxmox) -> None:
-    pve.write("corosync.conf", CONF.replace("7", "8"))
-    text = "this node's corosync.conf differs from that of Proxmox VE (version 8)"
-    assert told(pve.read()) == {"proxmox.corosync-conf": text}
-
-
-def test_etc_pve_is_not_mounted(tmp_path: Path) -> None:
-    assert Reader(tmp_path).read() is None
-    (tmp_path / "usr/bin").mkdir(parents=True)
-    (tmp_path / "usr/bin/pvecm").touch()
-    assert list(told(Reader(tmp_path).read())) == ["proxmox.not-mounted"]
 
 
 def test_a_cluster_manager_that_hangs_holds_nobody_up(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,4 +1,4 @@
-"""Storages, locks and pvestatd, each read both on the node and through proxmox.sh."""
+"""Storages, locks and pvestatd."""
 
 import os
 import re
@@ -9,8 +9,8 @@ import pytest
 from coroctl.analysis.alarms import alarms, judge
 from coroctl.analysis.workloads import find, state_of
 from coroctl.cli.commands.check import CRITICAL, OK, WARNING
+from coroctl.sources.managers.proxmox.reports import joined
 from coroctl.sources.managers.proxmox.subsystems import with_other_views
-from coroctl.sources.remote import proxmox_reports
 from tests.sources.proxmox_reading import read, reports, run_script, sample
 from tests.sources.test_manager_resources import checked
 
@@ -122,7 +122,7 @@ def test_a_long_migration_ends_between_two_reports(tmp_path, pve):
     os.utime(locked(tmp_path, pve, "migrate", "") / "etc/pve/nodes/n1/qemu-server/104.conf", (1, 1))
     earlier = reports(tmp_path)["configurations"]
     pve.guests[104].node = "n2"
-    manager = proxmox_reports.joined(reports(pve.write(tmp_path, "n2")) | {"configurations": earlier}, None)
+    manager = joined(reports(pve.write(tmp_path, "n2")) | {"configurations": earlier}, None)
     assert find(manager, "vm:104").remarks == "locked (migrate)"
 
 

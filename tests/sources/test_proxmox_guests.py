@@ -2,15 +2,14 @@
 
 import json
 import os
-import time
 
 import pytest
 
 from coroctl.cli.commands import check
 from coroctl.model import Subsystem
 from coroctl.sources.managers.proxmox.local import Reader
+from coroctl.sources.managers.proxmox.reports import joined
 from coroctl.sources.managers.proxmox.subsystems import with_other_views
-from coroctl.sources.remote.proxmox_reports import joined
 from tests.sources.proxmox_reading import read, reports, run_script, sample
 from tests.sources.test_manager_resources import checked
 from tests.sources.test_managers import told
@@ -71,59 +70,11 @@ def test_a_new_ha_guest_waits_for_its_configuration(tmp_path):
     assert joined(main, joined(old, None)).losses is None
 
 
-FROZEN = "shop (vm:101) is not running: it is frozen on n2, and HA will not start it elsewhere"
-
-
-@pytest.mark.parametrize(
-    ("ha", "status", "mode", "expected"),
-    [
-        ("freeze", "running", "offline", FROZEN),
-        ("freeze", "stopped", "restart", FROZEN),
-        ("started", "stopped", "shutdown", "shop (vm:101) is unavailable: n2 is shutting down"),
-        ("started", "io-error", "active", "shop (vm:101) is not running: QEMU has halted it (io-error)"),
-    ],
-)
-def test_an_ha_guest_that_is_down_is_critical(tmp_path, ha, status, mode, expected):
-    pve = sample()
-    pve.guests[101].ha, pve.guests[101].status, pve.offline = ha, status, {"n2"} if mode == "offline" else set()
-    pve.files["nodes/n2/lrm_status"] = json.dumps({"state": "active", "mode": mode, "timestamp": time.time()})
-    code, alarms = checked(read(pve.write(tmp_path)))
-    assert (code, alarms[0]) == (check.CRITICAL, expected)
-
-
-@pytest.mark.parametrize(
-    ("ha", "node", "command", "exit_code", "expected"),
-    [
-        ("started", "n2", "started", 1, ["shop (vm:101) is not running: it has failed to start on n2"]),
-        ("migrate", "n2", "migrate", 3, ["HA has given up on shop (vm:101): it is in the error state"]),
-        ("request_stop", "n2", "request_stop", 1, ["HA has given up on shop (vm:101): it is in the error state"]),
-        ("started", "n2", "started", 0, []),
-        ("started", "n3", "started", 1, []),
-        ("started", "n2", "migrate", 1, []),
-    ],
-    ids=["failed start", "guest is missing", "failed stop", "success", "former node", "former command"],
-)
-def test_a_failure_counts_before_the_ha_master_has_recorded_it(tmp_path, ha, node, command, exit_code, expected):
-    pve, results = sample(), {"uid": {"sid": "vm:101", "state": command, "exit_code": exit_code}}
-    pve.guests[101].ha = ha
-    agent = {"state": "active", "mode": "active", "timestamp": time.time(), "results": results}
-    pve.files[f"nodes/{node}/lrm_status"] = json.dumps(agent)
-    assert checked(read(pve.write(tmp_path))) == (check.CRITICAL if expected else check.OK, expected)
-
-
 def test_a_halted_guest_without_ha_is_a_warning(tmp_path):
     pve = sample()
     pve.guests[101].ha, pve.guests[101].status = "", "io-error"
     expected = "QEMU has halted shop (vm:101) after an error, and HA does not manage it"
     assert checked(read(pve.write(tmp_path))) == (check.WARNING, [expected])
-
-
-def test_a_guest_that_is_frozen_for_an_update_runs_but_is_not_protected(tmp_path):
-    pve = sample()
-    pve.guests[101].ha = "freeze"
-    found = read(pve.write(tmp_path)).manager
-    assert not any(one.is_down for one in found.resources)
-    assert found.losses == (("n2", ("vm:101",), "guest-frozen", ""),)
 
 
 OSD = {"OSD_DOWN": {"summary": {"message": "1 osds down"}}}
@@ -177,15 +128,6 @@ def test_only_its_own_node_knows_a_replication_job(tmp_path, state, health, summ
     assert own.subsystems == with_other_views(other, [own]).subsystems
     assert own.subsystems[0][:4] == ("replication", health, summary, ())
     assert (told(other), list(told(own))) == ({}, ["proxmox.replication"] if state else [])
-
-
-def test_a_guest_that_fails_to_start_is_down_before_ha_gives_up(tmp_path):
-    pve = sample(1)
-    pve.status["service_status"] = {"vm:100": {"node": "n1", "state": "started", "failed_nodes": ["n2"]}}
-    assert checked(read(pve.write(tmp_path))) == (
-        check.CRITICAL,
-        ["mail (vm:100) is not running: it has failed to start on n2"],
-    )
 
 
 def test_ceph_is_asked_on_a_node_without_its_link_in_etc_ceph(tmp_path):

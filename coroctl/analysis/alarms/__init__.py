@@ -8,7 +8,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.alarms import cluster, corolistener, failing_service, links, managers, pairs, pause, vms, work
+from coroctl.analysis.alarms import (
+    cluster,
+    corolistener,
+    failing_service,
+    links,
+    managers,
+    pairs,
+    pause,
+    proxmox,
+    vms,
+    work,
+)
 from coroctl.analysis.alarms.alarm import Alarm, Kind, worded
 from coroctl.analysis.alarms.verdict import ClusterVerdict, NextStep, State, judge, next_step
 from coroctl.catalogue.alarms import ROWS
@@ -100,6 +111,7 @@ def _everything(snapshot: Snapshot, now: float) -> list[Alarm]:
     else:
         found = cluster.allowing_for_maintenance(snapshot, found)
         found += cluster.margin(snapshot, found)
+    found = proxmox.with_watchdog(snapshot, found)
     names = {node.nodeid: label(node) for node in snapshot.nodes}
     ranked = sorted(work.allowing_for_work(snapshot, found), key=lambda one: _ORDER[one.key])
     return [worded(one, snapshot, names)._replace(is_early=work.is_early(one, snapshot, now)) for one in ranked]

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from coroctl.analysis.alarms.advice import advised
 from coroctl.analysis.alarms.headlines import headline_of, short_fields, step_of
 from coroctl.catalogue.alarms import ROWS, only_vms
+from coroctl.catalogue.alarms.proxmox import WATCHDOG
 from coroctl.catalogue.alarms.row import AS_ADVISED, HOST, LINK, Impact
 from coroctl.catalogue.row import Severity, fields_of, fill
 from coroctl.words import NAMES_VIEWER, reason_on
@@ -127,6 +128,8 @@ def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
     row = ROWS[finding.key]
     if snapshot.has_only_vms:
         row = row._replace(sentence=only_vms.SENTENCES.get(row.key, row.sentence))
+    if finding.fields.get("armed"):
+        row = row._replace(sentence=f"{row.sentence}; {WATCHDOG}")
     fields = dict(finding.fields)
     short_cause = {}
     cause_action = ""

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from coroctl.analysis.service_errors import is_outside_units
 from coroctl.catalogue.alarms.row import ANY_NODE
 from coroctl.catalogue.alarms.short import HEADLINE_CELLS, OUTSIDE_UNITS, SHORT, STEP_CELLS, STEPS_INSTEAD
+from coroctl.catalogue.alarms.short.managers import RESETS_ONE, RESETS_SEVERAL
 from coroctl.catalogue.row import fields_of, fill
 
 if TYPE_CHECKING:
@@ -35,6 +36,8 @@ def short_fields(fields: Mapping[str, Any], snapshot: Snapshot, names: Names) ->
 
 def _templates(row: AlarmRow, fields: Mapping[str, Any]) -> tuple[str, str]:
     headline, step = SHORT.get(row.key, ("", ""))
+    if armed := fields.get("armed"):
+        return RESETS_SEVERAL if len(armed) > 1 else RESETS_ONE, step
     if row.key in OUTSIDE_UNITS and is_outside_units(row.key, fields.get("detail")):
         other_headline, other_step = OUTSIDE_UNITS[row.key]
         return other_headline or headline, other_step or step

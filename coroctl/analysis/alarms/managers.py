@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from coroctl.analysis.alarms import proxmox
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.placement import in_words, obstacles, with_partners
 from coroctl.analysis.workloads import health_attributes, labels
@@ -42,12 +43,10 @@ def manager(snapshot: Snapshot) -> Iterator[Finding]:
     yield from (found("blind.manager", reason=gap.reason) for gap in snapshot.gaps if gap.what == "manager")
     if (reported := snapshot.manager) is None or (kind := _KINDS.get(reported.name)) is None:
         return
-    online = {node.nodeid for node in snapshot.nodes if node.status is NodeStatus.JOINED}
-    for one in reported.nodes:
-        # Without fencing, Pacemaker calls a node offline on which only corosync runs.
-        state = "pending" if (kind, one.state) == ("pacemaker", "offline") and one.node in online else one.state
-        if f"{kind}.{state}" in ROWS:
-            yield found(f"{kind}.{state}", one.node, name=one.name)
+    if reported.is_read_only:  # What HA has written about nodes and guests is old.
+        yield from (*_problems(kind, reported, snapshot), *_storages(reported), *_unnoticed(reported))
+        return
+    yield from proxmox.nodes(snapshot, reported) if kind == "proxmox" else _pacemaker_nodes(snapshot, reported)
     for other in reported.other_nodes:
         if f"{kind}.{other.state}" in ROWS:
             yield found(f"{kind}.{other.state}", name=other.name)
@@ -80,6 +79,15 @@ def loss(reported: Manager, node: NodeId, fields: Mapping[str, Any], others: Seq
         return found("margin.resources/caused", node, names=names, why=fields["why"], because=because)
     reason = f" ({in_words(barring)})" if lacks_node and barring else ""
     return found("margin.resources", node, names=names, why=fields["why"] + reason)
+
+
+def _pacemaker_nodes(snapshot: Snapshot, reported: Manager) -> Iterator[Finding]:
+    online = {node.nodeid for node in snapshot.nodes if node.status is NodeStatus.JOINED}
+    for node in reported.nodes:
+        # Without fencing, Pacemaker calls a node offline on which only corosync runs.
+        state = "pending" if node.state == "offline" and node.node in online else node.state
+        if f"pacemaker.{state}" in ROWS:
+            yield found(f"pacemaker.{state}", node.node, name=node.name)
 
 
 def _unfit(reported: Manager) -> Iterator[Finding]:
@@ -175,9 +183,15 @@ def _problems(kind: str, reported: Manager, snapshot: Snapshot) -> Iterator[Find
             yield found("blind.manager", reason="crm_mon did not respond")
         elif key == "pacemaker.unreadable":
             yield found("blind.manager", reason=f"Pacemaker is not running, and {about} is not readable")
-        # Without quorum /etc/pve must be read-only.
-        if key in ROWS and not (which == "read-only" and snapshot.quorate is False):
+        if key in ROWS and not _is_expected(which, snapshot):
             yield _problem(key, about, reported)
+
+
+def _is_expected(problem: str, snapshot: Snapshot) -> bool:
+    """Without quorum /etc/pve must be read-only, and without a cluster it must be local."""
+    return (problem == "read-only" and snapshot.quorate is False) or (
+        problem == "local-mode" and snapshot.has_no_cluster
+    )
 
 
 def _problem(key: str, about: str, reported: Manager) -> Finding:

@@ -1,6 +1,6 @@
 """The alarms of Proxmox VE. The part after the dot is a node's state or a problem (`Manager`)."""
 
-from coroctl.catalogue.alarms.row import ANY_NODE, CRITICAL, DEGRADED, HOST, MINOR
+from coroctl.catalogue.alarms.row import ANY_NODE, CRITICAL, DEGRADED, HOST, IMPAIRED, MINOR
 from coroctl.catalogue.alarms.row import AlarmRow as Row
 
 _PVE_CLUSTER = "check journalctl -u pve-cluster, then systemctl restart pve-cluster"
@@ -10,6 +10,12 @@ _FULL = "the storage {name} is {percent:int}% full on {where:names 4}"
 _USERS = "[: {guests:names 3} {guests:verb has/have} disks on it]"
 _REVIVE = "on {first}: check pvesm status, then the storage's server or disks, and the network to it"
 _MAKE_ROOM = "on {first}: free space or enlarge it; see pvesm list {name:text word}"
+_SEEN_FROM_OTHERS = "proxmox.dropped-out proxmox.dropped-out/stale proxmox.silent"
+_DROPPED_OUT = "{name} has dropped out of /etc/pve"
+_NOT_MIGRATED = "the migration of {guest} from {first}[ to {target}]"
+_READ_TASK = "on {first}: read the log of the failed migration task, and journalctl -u pve-ha-lrm"
+WATCHDOG = "the HA watchdog resets {armed:nodes} after about 60 s without quorum"
+"""Follows an alarm about lost quorum."""
 CAUSES = {
     "error": "HA has given up on it",
     "recovery": "no node can take it over from {}",
@@ -18,15 +24,30 @@ CAUSES = {
     "node-shutdown": "{} is shutting down",
     "start-failed": "it has failed to start on {}",
     "halted": "QEMU has halted it ({})",
+    "migration-failed": "its migration has failed",
+    "out-of-reach": "it was on {}, which is out of reach",
     "no-master": "there is no HA master",
 }
 
 # fmt: off
 ROWS = (
     Row("proxmox.not-mounted", CRITICAL, "/etc/pve is not mounted: no VM can be started or changed on {viewer}",
-        _PVE_CLUSTER, on=HOST),
+        _PVE_CLUSTER, _SEEN_FROM_OTHERS, on=HOST),
+    Row("proxmox.hung", CRITICAL, "/etc/pve does not respond on {viewer}: pmxcfs hangs",
+        f"check that the system disk is not full (df /var/lib/pve-cluster); {_PVE_CLUSTER}", _SEEN_FROM_OTHERS,
+        on=HOST),
+    Row("proxmox.local-mode", CRITICAL,
+        "pmxcfs runs in local mode on {viewer}: its /etc/pve is not shared with the cluster",
+        "when the repair is done, save what you changed in /etc/pve, end pmxcfs -l, then systemctl start pve-cluster",
+        _SEEN_FROM_OTHERS, on=HOST),
     Row("proxmox.read-only", CRITICAL,
-        "/etc/pve is read-only despite quorum: no VM can be started or changed on {viewer}", _PVE_CLUSTER, on=HOST),
+        "/etc/pve is read-only despite quorum: no VM can be started or changed on {viewer}", _PVE_CLUSTER,
+        f"{_SEEN_FROM_OTHERS} margin.unexamined", on=HOST),
+    Row("proxmox.dropped-out", CRITICAL,
+        f"{_DROPPED_OUT}, although corosync lists it: its pmxcfs is stopped, or in local mode",
+        f"on {{name}}: {_PVE_CLUSTER}"),
+    Row("proxmox.dropped-out/ssh", CRITICAL, f"{_DROPPED_OUT}, where root's ssh keys are kept: ssh cannot log in",
+        f"on {{name}}, with a password or at its console: {_PVE_CLUSTER}", "host/member proxmox.silent"),
     Row("proxmox.no-master", CRITICAL,
         "the HA master {name} does not respond, and no other node takes over: VMs are not recovered",
         "check ha-manager status, and systemctl status pve-ha-crm on each node"),
@@ -38,8 +59,10 @@ ROWS = (
     Row("proxmox.no-lock", CRITICAL,
         "{name} has lost its HA lock: its watchdog resets it unless it regains the lock within a minute",
         "check that it reaches the other nodes, and journalctl -u pve-ha-lrm -u pve-cluster on it"),
-    Row("proxmox.silent", CRITICAL, "the HA agent (LRM) of {name} does not respond, although the node is online",
-        "on {name}: check systemctl status pve-ha-lrm, and the clock (chronyc tracking)"),
+    Row("proxmox.silent", CRITICAL,
+        "the HA agent (LRM) of {name} does not respond, although the node is online: the agent or pmxcfs has failed",
+        "on {name}: check systemctl status pve-ha-lrm pve-cluster, free disk space, and the clock (chronyc tracking)",
+        "proxmox.dropped-out/stale"),
     Row("proxmox.storage-inactive", CRITICAL, _INACTIVE + _USERS, _REVIVE, "margin.resources"),
     Row("proxmox.storage-full/halted", CRITICAL, _FULL + _USERS, _MAKE_ROOM),
     Row("proxmox.service-error", CRITICAL, "HA has given up on {guest}: it is in the error state",
@@ -56,6 +79,14 @@ ROWS = (
     Row("proxmox.resource-stopped/start", CRITICAL, _STOPPED,
         "HA tries other nodes; read the log of the failed start task, and journalctl -u pve-ha-lrm on that node"),
     Row("proxmox.ceph-critical", CRITICAL, "Ceph reports an error: {name}", "check ceph health detail", on=ANY_NODE),
+    Row("proxmox.stranded", IMPAIRED, "{name} is offline, and nothing will restart {guests:names 4}",
+        "check power and network of {name}; its guests without HA can start only there", "node node/never-seen"),
+    Row("proxmox.dropped-out/stale", DEGRADED,
+        "{name} no longer writes to /etc/pve: its pmxcfs hangs, or pve-ha-lrm has died",
+        "on {name}: check free disk space, systemctl status pve-cluster pve-ha-lrm, and the clock (chronyc tracking)"),
+    Row("proxmox.migration-failed", DEGRADED, f"{_NOT_MIGRATED} has failed", _READ_TASK),
+    Row("proxmox.migration-failed/retried", DEGRADED, f"{_NOT_MIGRATED} has failed, and HA keeps retrying it",
+        f"{_READ_TASK}; do not reboot the node before the guest has left"),
     Row("proxmox.storage-inactive/unused", DEGRADED, _INACTIVE,
         "on {first}: check pvesm status; if only other nodes have it: pvesm set {name:text word} --nodes NODES"),
     Row("proxmox.storage-full", DEGRADED, _FULL + _USERS, _MAKE_ROOM),
@@ -79,6 +110,10 @@ ROWS = (
         "configuration.differs", on=HOST),
     Row("proxmox.disarmed", DEGRADED, "HA is disarmed: VMs are not recovered after a failure",
         "when the maintenance is over: ha-manager crm-command arm-ha", on=ANY_NODE),
+    Row("proxmox.maintenance/guests", MINOR,
+        "{name} is in maintenance, but {guests:names 4} {guests:verb is/are} still on it",
+        "migrate or shut down the guests without HA; reboot only when coroctl ok-to-stop {name:text word} says yes",
+        on=ANY_NODE),
     Row("proxmox.maintenance", MINOR, "{name} is in maintenance: HA runs no VMs on it",
         "when its maintenance is over: ha-manager crm-command node-maintenance disable {name}", on=ANY_NODE),
 )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import cache, partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.forecast import others, proxmox
@@ -13,10 +12,11 @@ from coroctl.catalogue.forecast import Note
 from coroctl.errors import CoroctlError
 from coroctl.sources.managers.pacemaker import simulation
 from coroctl.sources.managers.pacemaker.status import NAME as PACEMAKER
-from coroctl.sources.managers.proxmox import ceph, local
+from coroctl.sources.managers.proxmox import ceph, script
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
+    from pathlib import Path
 
     from coroctl.analysis.forecast.values import Forecast, Question, Votes
     from coroctl.model import Snapshot
@@ -31,6 +31,8 @@ _UNREADABLE: Final = {
     "unreadable": "only root may read its configuration",
     "no-dc": "it has no DC",
     "not-mounted": "/etc/pve is not mounted",
+    "hung": "/etc/pve does not respond",
+    "local-mode": "/etc/pve is in local mode",
     "read-only": "/etc/pve is read-only",
 }
 
@@ -70,10 +72,9 @@ def _unknown(why: str) -> Reaction:
     return Reaction(unknowns=(Note("manager-unknown", {"why": why}),))
 
 
-def ask_here(verb: str, events: Sequence[str], pve: Path = Path("/etc/pve")) -> str:
+def ask_here(verb: str, events: Sequence[str], root: Path = script.ROOT) -> str:
     """Implement `Ask` for this node."""
-    if verb == "guests":
-        return local.listing(pve)
-    if verb == "ceph":
-        return local.ask_ceph(events)
+    if verb in ("guests", "ceph"):
+        command = "guests" if verb == "guests" else 'ask_ceph "$@"'
+        return script.output(command, events, ANSWER_S, root).decode(errors="replace")
     return simulation.simulate_here(events)

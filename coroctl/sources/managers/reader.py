@@ -22,18 +22,19 @@ EXAMINE_S: Final = 8.0
 """How long after its question a command waits for losses. Monitoring systems commonly give a plugin 10 s."""
 CONFIGURATION_S: Final = 4.0
 """How much longer Pacemaker may take once crm_mon has answered, which shows that it is not frozen."""
-CEPH_S: Final = 3.0
-"""How long the first answer of Proxmox VE waits for Ceph. That, too, comes out of `CONFIGURATION_S`."""
+PROXMOX_S: Final = 3.0
+"""How long Proxmox VE's answer waits for Ceph and the guests' files. That, too, comes out of `CONFIGURATION_S`."""
 _GAP: Final = "manager"
-_SIGNS: Final = ("/usr/bin/pvecm", "/usr/sbin/crm_mon", "/etc/pve")
-"""Without any of these no cluster manager is installed. /etc/pve comes last, because it can hang."""
+_SIGNS: Final = ("/usr/bin/pvecm", "/usr/sbin/crm_mon")
+"""Without any of these no cluster manager is installed."""
+_Answer = Manager | MissingData | None
 
 
-def _ask(deadline: float) -> Manager | None:
+def _ask(deadline: float) -> _Answer:
     from coroctl.sources.managers.pacemaker import status as pacemaker
     from coroctl.sources.managers.proxmox import local
 
-    proxmox = local.THIS_NODE.read(CEPH_S)
+    proxmox = local.THIS_NODE.read(PROXMOX_S)
     return proxmox or pacemaker.ask(deadline - time.monotonic(), more_s=CONFIGURATION_S)
 
 
@@ -60,13 +61,13 @@ def fitted(manager: Manager | None, snapshot: Snapshot) -> Manager | None:
 class ManagerReader:
     """The last answer of the cluster manager, which `add_to` renews in the background."""
 
-    def __init__(self, ask: Callable[[float], Manager | None] = _ask, *, examines: bool = True) -> None:
+    def __init__(self, ask: Callable[[float], _Answer] = _ask, *, examines: bool = True) -> None:
         """`ask`: returns the answer; a program that is silent until the deadline (time.monotonic) is an answer, too."""
         self._ask = ask
         # node.sh forbids ``status`` to write files, as a simulation must. The console then runs that itself.
         self._examiner = Examiner() if examines and resource.getrlimit(resource.RLIMIT_FSIZE)[0] else None
-        self._more_s = CONFIGURATION_S if ask is _ask and any(map(os.path.exists, _SIGNS[:2])) else 0
-        self._answer: Manager | MissingData | None = None
+        self._more_s = CONFIGURATION_S if ask is _ask and any(map(os.path.exists, _SIGNS)) else 0
+        self._answer: _Answer = None
         self._asked_at = float("-inf")
         self._thread: threading.Thread | None = None
 

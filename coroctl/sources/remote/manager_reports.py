@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
 from coroctl.model import Manager, MissingData
 from coroctl.sources.managers.pacemaker import status as pacemaker
 from coroctl.sources.managers.pacemaker.times import zone_in
+from coroctl.sources.managers.proxmox.status import HUNG
 
-Sections = Mapping[str, bytes]
+if TYPE_CHECKING:
+    from coroctl.sources.sections import Sections
 
 
 def manager_in(sections: Sections) -> Manager | MissingData | None:
@@ -19,9 +21,9 @@ def manager_in(sections: Sections) -> Manager | MissingData | None:
         return MissingData("manager", str(error) or type(error).__name__)
 
 
-def silent(name: str) -> Manager | MissingData:
+def silent(name: str) -> Manager:
     """Return what stands for a report that does not arrive."""
-    return pacemaker.SILENT if name == "pacemaker" else MissingData("manager", "/etc/pve does not answer")
+    return pacemaker.SILENT if name == "pacemaker" else HUNG
 
 
 def _pacemaker(sections: Sections) -> Manager | None:

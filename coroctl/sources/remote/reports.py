@@ -15,12 +15,13 @@ from coroctl.sources.config.snapshot import from_content, with_content
 from coroctl.sources.corosync import tools
 from coroctl.sources.corosync.last_error import last_of
 from coroctl.sources.live import silenced
+from coroctl.sources.managers.proxmox import reports as proxmox_reports
 from coroctl.sources.managers.reader import fitted
 from coroctl.sources.query import CONF, DENIED, NO_RING, NOT_RUNNING
-from coroctl.sources.remote import proxmox_reports
-from coroctl.sources.remote.manager_reports import Sections, manager_in, silent
+from coroctl.sources.remote.manager_reports import manager_in, silent
 from coroctl.sources.remote.printable import printable_json
 from coroctl.sources.remote.transport.connection import BadAnswer
+from coroctl.sources.sections import Sections, sections_in
 from coroctl.typed_json import parse
 from coroctl.words import NO_ANSWER, THIS_NODE
 
@@ -37,7 +38,6 @@ _OWN: Final = ("status", "stream")
 """The reports of the node's coroctl. `status` is what an earlier release prints, and replaces a stream that ends."""
 _MANAGERS: Final = ("pacemaker", "proxmox")
 _NAMES: Final = (*LATE, "figures", "files")
-_SECTION: Final = re.compile(rb"\n@section@ (.*)(?:\n|\Z)")
 _HASH: Final = re.compile(r"^(?:([0-9a-f]{64}) |missing) (etc/corosync/(?:corosync\.conf|authkey))$", re.MULTILINE)
 
 
@@ -55,6 +55,7 @@ class Reports:
         self._late: frozenset[str] = frozenset()
         self._manager: Manager | MissingData | None = None
         self._is_unmanaged = False
+        self._is_proxmox = False
 
     def take(self, name: str, kind: str, data: bytes) -> bool:
         """Take a frame; return whether the snapshot may have changed. Raises BadAnswer."""
@@ -64,6 +65,9 @@ class Reports:
         if kind == "unmanaged":
             self._is_unmanaged = True
             return True
+        if (name, kind) == ("proxmox", "begun"):
+            self._is_proxmox = True
+            return False
         if name not in _NAMES:
             raise BadAnswer("an unknown report")
         if kind == "bytes":
@@ -119,13 +123,13 @@ class Reports:
     def _confirmed(self, report: bytes) -> bytes:
         """Return the report on corosync that is to be used now, if any. `report` is empty if it has not changed."""
         held, self._held = self._held, None
-        if held is None and _is_torn(_sections(report)):
+        if held is None and _is_torn(sections_in(report)):
             self._held = report
             return b""
         return report or held or b""
 
     def _store(self, name: str, report: bytes) -> None:
-        self._latest[name] = _sections(report)
+        self._latest[name] = sections_in(report)
         if name in proxmox_reports.NAMES:
             self._join_proxmox()
         elif name in _MANAGERS:
@@ -170,16 +174,13 @@ class Reports:
         name, manager = self._first_of(_MANAGERS), self._manager
         if name in self._late:
             manager = silent(name)
+        elif not name and self._is_proxmox:
+            manager = silent("proxmox")
         elif not (name or self._is_unmanaged):
             manager = MissingData("manager", "the cluster manager does not answer")
         if isinstance(manager, MissingData):
             return snapshot._replace(gaps=(*snapshot.gaps, manager))
         return snapshot._replace(manager=fitted(manager, snapshot))
-
-
-def _sections(report: bytes) -> Sections:
-    parts = _SECTION.split(report)
-    return {one.decode(errors="replace"): data for one, data in zip(parts[1::2], parts[2::2], strict=True)}
 
 
 def _is_torn(sections: Sections) -> bool:

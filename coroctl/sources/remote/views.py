@@ -121,11 +121,7 @@ def _counts_former_members(view: View) -> bool:
 
 
 def _ring(view: View) -> int:
-    """Return the sequence number of the view's membership, which rises with every change; 0 if it is not known."""
-    try:
-        return int(view.quorum.ring_id.partition(".")[2], 16) if view.quorum else 0
-    except ValueError:
-        return 0
+    return view.quorum.ring if view.quorum else 0
 
 
 def _rank(view: View, own: Snapshot, *, is_late: bool) -> tuple[int, ...]:
@@ -144,7 +140,7 @@ def _rank(view: View, own: Snapshot, *, is_late: bool) -> tuple[int, ...]:
         lease.term if lease and own.master is not None else 0,
         own.mastership is not None,
         0 if own.quorate else len(view.members),
-        own.manager is not None and bool(own.manager.nodes),
+        own.manager is not None and bool(own.manager.nodes) and not own.manager.is_read_only,
     )
 
 

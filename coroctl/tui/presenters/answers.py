@@ -13,6 +13,7 @@ from coroctl.analysis.alarms import Kind, Severity
 from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Question
 from coroctl.analysis.margin import fails_over
+from coroctl.analysis.proxmox_nodes import about_to_reset
 from coroctl.analysis.service_errors import error_of
 from coroctl.analysis.standing import Standing, known_state, shown_role, standing
 from coroctl.catalogue.reasons import why_not_master, with_reason
@@ -145,7 +146,7 @@ def role(view: View, node: Node) -> Note:
         )
     if state in _ABSENT:
         is_known = state in (Standing.FENCED, Standing.NO_QUORUM) or (state is Standing.OFFLINE and snapshot.quorate)
-        return Note(f"{'none' if is_known else 'unknown'}: {_ABSENT[state]}")
+        return Note(f"{'none' if is_known else 'unknown'}: {_why_absent(snapshot, node, state)}")
     if node.witness:
         return Note("witness: it votes, and never becomes master")
     if node.role is None:
@@ -216,13 +217,21 @@ def _named_by_manager(alarm: Alarm) -> list[str]:
     )
 
 
+def _why_absent(snapshot: Snapshot, node: Node, state: Standing) -> str:
+    if state is Standing.NO_QUORUM and node.nodeid in about_to_reset(snapshot):
+        return "it has no quorum, so its HA watchdog is about to reset it"
+    return _ABSENT[state]
+
+
 def _problem(view: View, node: Node) -> Note:
     state = known_state(view.snapshot, node)
     of_links = links.problems(view.snapshot, node.nodeid)
     down = [one.text for one in of_links if one.tone is Tone.WARN]
     alarms = [one for one in concerning(view, node) if one.code != "link" or not down]
     texts = [*(one.text.removeprefix(f"{label(node)}: ") for one in alarms), *down]
-    if texts := texts or ([_ABSENT[state]] if state in _ABSENT and state is not Standing.UNKNOWN else []):
+    if not texts and state in _ABSENT and state is not Standing.UNKNOWN:
+        texts = [_why_absent(view.snapshot, node, state)]
+    if texts:
         is_critical = any(one.severity is Severity.CRITICAL for one in alarms)
         word = ("CRITICAL" if is_critical else "WARNING") + f" ({len(texts)})" * (len(texts) > 1)
         return Note(f"{word}: {'; '.join(texts)}", Tone.BAD if is_critical else Tone.WARN)

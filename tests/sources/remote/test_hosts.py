@@ -22,6 +22,7 @@ from coroctl.sources.remote.transport import jump_host
 from coroctl.sources.remote.transport.hub import hub
 from coroctl.sources.snapshot_json import to_json
 from coroctl.system_calls import pidfd_open
+from tests.proxmox_recordings import Recording
 from tests.sources.remote.fake_ssh import availability, until
 from tests.sources.remote.samples import Cluster
 
@@ -294,28 +295,24 @@ def test_an_answer_is_dated_by_the_clock_of_its_host(hosts, feed_of):
     assert answer.asked + (answer.skew_ms + answer.skew_error_ms) / 1000 == pytest.approx(4000)
 
 
-def test_proxmox_is_read_from_its_files(hosts, feed_of):
+def test_proxmox_is_read_from_its_files_until_they_hang(hosts, feed_of):
     hosts.add(ONE, 1)
     hosts.program("a1/bin/pvecm", "exit 1")
-    hosts.program("a1/bin/date", "echo 1000")
-    status = {"timestamp": 995, "master_node": "a1", "node_status": {"a1": "online"}}
-    files = {
-        "corosync.conf": ONE.conf(),
-        "ha/resources.cfg": "vm: 100\n\tstate started\n",
-        "ha/manager_status": json.dumps(status | {"service_status": {"vm:100": {"state": "error", "node": "a1"}}}),
-        "nodes/a1/lrm_status": json.dumps({"timestamp": 995, "state": "active"}),
-        ".members": json.dumps({"nodelist": {"a1": {"id": 1, "online": 1}}}),
-    }
-    for name, text in files.items():
-        hosts.write(f"a1/etc/pve/{name}", text)
+    on_the_node = Recording("ha-healthy").manager(hosts.folder / "a1")
     feed = feed_of("a1")
-    manager = until(feed, lambda answers: answers[0].snapshot.manager)[0].snapshot.manager
-    assert (manager.nodes, manager.problems) == (((1, "a1", "active"),), (("service-error", "vm:100"),))
-    members = hosts.folder / "a1/etc/pve/.members"
+    until(feed, lambda answers: answers[0].snapshot.manager == on_the_node)
     os.mkfifo(hosts.folder / "hangs")
-    (hosts.folder / "hangs").replace(members)
-    [answer] = until(feed, lambda answers: answers[0].snapshot.manager is None)
-    assert ("manager", "/etc/pve does not answer") in answer.snapshot.gaps
+    (hosts.folder / "hangs").replace(hosts.folder / "a1/etc/pve/.members")
+    [answer] = until(feed, lambda answers: answers[0].snapshot.manager != on_the_node)
+    assert answer.snapshot.manager.problems == (("hung", ""),)
+
+
+def test_an_etc_pve_that_hangs_from_the_start_is_named(hosts, feed_of):
+    hosts.add(ONE, 1)
+    hosts.program("a1/bin/pvecm", "exit 1")
+    (hosts.folder / "a1/etc/pve").mkdir()
+    os.mkfifo(hosts.folder / "a1/etc/pve/.members")
+    assert feed_of("a1").answers()[0].snapshot.manager.problems == (("hung", ""),)
 
 
 def test_a_stopped_pacemaker_with_resources_is_a_problem(hosts, feed_of):

@@ -8,9 +8,11 @@ import pytest
 
 from coroctl.catalogue import hosts
 from coroctl.errors import CoroctlError
+from coroctl.sources.managers.proxmox import script
 from coroctl.sources.remote.transport import lookup
 from coroctl.sources.remote.transport.lookup import configured, routes_like
 from coroctl.sources.remote.transport.route import THIS_HOST, Route, checked, ending
+from tests.proxmox_recordings import Recording
 
 CONFIG = """\
 Host first
@@ -75,8 +77,8 @@ def test_a_jump_host_is_not_inherited_by_itself_or_over_a_proxy_command(first):
 
 @needs_ssh
 def test_a_proxmox_node_knows_the_keys_of_its_neighbours(first, tmp_path, monkeypatch):
-    monkeypatch.setattr(lookup, "PROXMOX_NODES", str(tmp_path))
-    (keys := tmp_path / "pve2/ssh_known_hosts").parent.mkdir()
+    monkeypatch.setattr(lookup, "_proxmox_keys", lambda _period: script.host_key_files(tmp_path))
+    (keys := Recording("healthy").write(tmp_path) / "etc/pve/nodes/pve2/ssh_known_hosts").parent.mkdir()
     keys.touch()
     here = first._replace(destination=THIS_HOST)
     found = [settings(route) for route in routes_like(here, ["pve2", "192.0.2.2"])]

@@ -1,5 +1,9 @@
 """Headlines and next steps for Pacemaker and Proxmox VE."""
 
+RESETS_ONE = "the HA watchdog is about to reset {armed:nodes}: no quorum"
+RESETS_SEVERAL = "the HA watchdog is about to reset the nodes without quorum"
+"""These replace the headline of an alarm about lost quorum."""
+
 # fmt: off
 SHORT = {
     "pacemaker.stopped": ("Pacemaker is not running on {viewer}", "check systemctl status pacemaker"),
@@ -111,6 +115,27 @@ SHORT = {
         "to end that: pcs node unmaintenance {name:text word}, or crm node ready"),
     "proxmox.not-mounted": ("/etc/pve is not mounted on {viewer}", "check journalctl -u pve-cluster"),
     "proxmox.read-only": ("/etc/pve is read-only on {viewer} despite quorum", "check journalctl -u pve-cluster"),
+    "proxmox.hung": ("", "check disk space, and journalctl -u pve-cluster"),
+    "proxmox.local-mode": ("pmxcfs runs in local mode on {viewer}", "when done, end pmxcfs -l; start pve-cluster"),
+    "proxmox.dropped-out": ("{name} has dropped out of /etc/pve", "on {name}: check journalctl -u pve-cluster"),
+    "proxmox.dropped-out/ssh": (
+        "{name} has dropped out of /etc/pve, which locks ssh out",
+        "on {name}'s console: check journalctl -u pve-cluster"),
+    "proxmox.dropped-out/stale": (
+        "{name} no longer writes to /etc/pve",
+        "on {name}: check disk space, pve-cluster and pve-ha-lrm"),
+    "proxmox.stranded": (
+        "{name} is offline with guests that nothing will restart",
+        "check power and network of {name}"),
+    "proxmox.migration-failed": (
+        "the migration of {guest} has failed",
+        "on {first}: read the log of the failed migration task"),
+    "proxmox.migration-failed/retried": (
+        "the migration of {guest} keeps failing",
+        "on {first}: read the log of the failed migration task"),
+    "proxmox.maintenance/guests": (
+        "{name} is in maintenance, but still has guests",
+        "before a reboot, ask coroctl ok-to-stop {name:text word}"),
     "proxmox.no-master": ("the HA master {name} does not respond", "check systemctl status pve-ha-crm on each node"),
     "proxmox.no-master/none": ("", "check systemctl status pve-ha-crm on each node"),
     "proxmox.fence": (
@@ -121,7 +146,7 @@ SHORT = {
         "check at once that it reaches the other nodes"),
     "proxmox.silent": (
         "the HA agent (LRM) of {name} does not respond",
-        "on {name}: check systemctl status pve-ha-lrm, and the clock"),
+        "on {name}: check pve-ha-lrm, pve-cluster and the clock"),
     "proxmox.storage-inactive": (
         "the storage {name} is inactive, and guests depend on it",
         "on {first}: check pvesm status"),

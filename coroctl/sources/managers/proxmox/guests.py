@@ -27,8 +27,8 @@ def with_guests(manager: Manager, texts: Texts, online: set[str], before: Sequen
     """Return the manager with its guests. `before`: those of the last reading. Raises ValueError."""
     earlier = {one.name: one for one in before}
     statuses = {
-        name: one if one.node in online else one._replace(word="", started=None)
-        for name, one in usage(texts).guests.items()
+        name: status if status.node in online or status.word == "template" else status._replace(word="", started=None)
+        for name, status in usage(texts).guests.items()
     }
     guests = {name: _guest(name, one, texts, earlier.get(name)) for name, one in statuses.items()}
     leaving = {one.name for one in manager.nodes if one.state == "shutdown"}

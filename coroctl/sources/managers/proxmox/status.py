@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from coroctl.analysis.forecast.proxmox_files import Texts, number_of, sections
 from coroctl.conf.cluster import identity
-from coroctl.model import Guest, ManagedNode, ManagedResource, Manager, NodeId
+from coroctl.model import ManagedNode, ManagedResource, Manager, NodeId
 from coroctl.sources.managers.proxmox.faults import silent_nodes, stale_locks, storage_faults
 from coroctl.sources.managers.proxmox.guests import with_guests, with_losses
 from coroctl.sources.managers.proxmox.subsystems import with_ceph, with_replication
@@ -19,16 +19,26 @@ if TYPE_CHECKING:
 NAME: Final = "Proxmox VE"
 SILENT_S: Final = 30
 """A status of HA that is older than this comes from a daemon that is dead, as ``ha-manager status`` judges, too."""
+WATCHDOG_S: Final = 90
+"""Without quorum HA cannot write. If its last status is older than this, an armed watchdog would have expired."""
+JOIN_S: Final = 10
+"""pmxcfs connects within this time after corosync has started. `Files.now` is rounded down, which adds up to 10 s."""
+FIRST_WRITE_S: Final = 60
+"""On a node that is booting, the LRM writes its first status within this time after corosync has joined."""
 FIRST_MASTER_S: Final = 120
 """After the first guest was added, HA may take this long to elect a master."""
 FIRST_LOCK_S: Final = 30
 """After a guest was added or started, an idle node may take this long to acquire its lock."""
 NOT_MOUNTED: Final = Manager(NAME, (("/etc/pve", "not mounted"),), problems=(("not-mounted", ""),))
+HUNG: Final = Manager(NAME, (("/etc/pve", "not responding"),), problems=(("hung", ""),))
+_LOCAL_MODE: Final = Manager(NAME, (("/etc/pve", "local mode"),), problems=(("local-mode", ""),))
 _INACTIVE: Final = ("stopped", "freeze", "error", "request_start")
 """A node needs no lock for guests in these states."""
 _UNDER_WAY: Final = {"request_stop": "stopping", "migrate": "moving", "relocate": "moving"}
 _WRONG_NODE: Final = 3
 """The result of a move if the guest is not on the node. The HA master then gives up, as after a failed stop."""
+_IGNORED: Final = 8
+"""The result of a move that was not needed."""
 
 
 class Files(NamedTuple):
@@ -49,19 +59,24 @@ class Files(NamedTuple):
     """The state of this node's replication jobs."""
     ceph: str
     """What ``ceph health`` has printed."""
+    ring: int | None
+    ring_changed: float
+    """The number of corosync's membership, and when it was formed; None and 0 if that is not known."""
 
 
-def parse(files: Files, before: Sequence[Guest] = ()) -> Manager:
-    """Return what the files say. `before`: the guests of the last reading. Raises ValueError if a file is not JSON."""
+def parse(files: Files, before: Manager) -> Manager:
+    """Return what the files say. `before`: the last result. Raises ValueError if a file is not JSON."""
     cluster, texts = _json(files.members), files.texts
     members, node = cluster.get("nodelist", {}), cluster.get("nodename", "")
     online = {name for name, one in members.items() if one["online"]} if members else {node}
-    found = _as_ha_reports(files, members)
+    # A pmxcfs that only waits for corosync lists no nodes either, but is read-only.
+    is_local = not members and files.is_writable and bool(files.shared_conf or files.own_conf)
+    found = _LOCAL_MODE if is_local else _with_retries(_as_ha_reports(files, members), before)
     if "ceph.conf" in texts:
         found = with_ceph(found, files.ceph)
     try:
         silent = silent_nodes(texts, online, files.now) if files.is_writable else set()
-        found = with_guests(found, texts, online - silent, before)
+        found = with_guests(found, texts, online - silent, before.guests)
         problems = [("pvestatd", name) for name in sorted(silent)]
         problems += (("stale-lock", name) for name in stale_locks(texts, node, found.guests, files.now))
         storages = tuple(storage_faults(texts, online - silent, found.guests))
@@ -69,6 +84,8 @@ def parse(files: Files, before: Sequence[Guest] = ()) -> Manager:
         found = with_replication(found, texts.get("replication.cfg", ""), files.replication, node, files.now)
         if not files.is_writable:
             return found._replace(unexamined="/etc/pve is read-only")
+        if is_local:
+            return found._replace(unexamined="/etc/pve is in local mode")
         return with_losses(found, texts, online)
     except ValueError as error:
         return found._replace(unexamined=str(error))
@@ -78,17 +95,15 @@ def _as_ha_reports(files: Files, members: Json) -> Manager:
     version = f"version {identity(files.shared_conf).config_version}" if files.shared_conf else "none"
     facts = [("/etc/pve", "writable" if files.is_writable else "read-only"), ("corosync.conf", version)]
     problems = [] if files.shared_conf in (b"", files.own_conf) else [("corosync-conf", version)]
-    if not files.is_writable:  # what HA has written there is old
-        return Manager(NAME, tuple(facts), problems=(("read-only", ""), *problems))
     status, requests = _json(files.manager_status), _requests(files.texts.get("ha/resources.cfg", ""))
     services = _with_failures(status.get("service_status", {}), files.lrm_status)
     is_due = files.now - files.resources_changed > FIRST_MASTER_S
     is_used = bool(services) or (is_due and any(request != "ignored" for request in requests.values()))
-    is_silent = _is_silent(status, files.now)
+    is_silent = _is_silent(status, files)
+    words = status.get("node_status", {})
     nodes = tuple(
-        ManagedNode(NodeId(members[name]["id"]), name, _state(files, name, word, services, members[name]))
-        for name, word in sorted(status.get("node_status", {}).items())
-        if name in members
+        ManagedNode(NodeId(member["id"]), name, _state(files, name, words.get(name, "unknown"), services, member))
+        for name, member in sorted(members.items())
     )
     gone = {one.name for one in nodes if one.state == "fence" or not members[one.name]["online"]}
     guests = tuple(
@@ -98,8 +113,44 @@ def _as_ha_reports(files: Files, members: Json) -> Manager:
     if (status.get("disarm") or {}).get("mode") == "ignore":  # HA no longer records whether or where they run.
         guests = tuple(one if one.is_down else ManagedResource(one.name, one.kind, "unmanaged") for one in guests)
     ha = _ha(status, is_silent=is_silent, is_used=is_used)
+    if not files.is_writable:
+        # Nothing can be written any more, so HA's silence is no fault, and the others may have carried on.
+        here = {node.name for node in nodes} - gone
+        guests = tuple(guest if here.issuperset(guest.nodes) else _out_of_reach(guest) for guest in guests)
+        disarmed = [("disarmed", "")] if status.get("disarm") else []
+        return Manager(NAME, (*ha, *facts), nodes, (("read-only", ""), *disarmed, *problems), guests)
     problems[:0] = _problems(status, services, has_no_master=is_used and is_silent)
-    return Manager(NAME, (*ha, *facts), nodes, tuple(problems), guests)
+    absent = tuple(_absent(files, members))
+    return Manager(NAME, (*ha, *facts), nodes, tuple(problems), guests, absent=absent, ring=files.ring)
+
+
+def _out_of_reach(guest: ManagedResource) -> ManagedResource:
+    return guest._replace(state="unknown", cause="out-of-reach", detail=guest.nodes[0])
+
+
+def _absent(files: Files, members: Json) -> Iterator[tuple[str, str]]:
+    """Yield the nodes that take no part in /etc/pve, whether or not corosync runs there."""
+    membership_s = abs(files.now - files.ring_changed)
+    for name, member in sorted(members.items()):
+        own = _json(files.lrm_status.get(name, ""))
+        if not member["online"]:
+            yield name, "joining" if membership_s <= JOIN_S else "offline"
+        # Even without HA guests, the LRM writes every five seconds. If it is stopped on purpose, it changes its mode.
+        elif own.get("mode") == "active" and _is_silent(own, files) and membership_s > FIRST_WRITE_S:
+            yield name, "stale"
+
+
+def _with_retries(manager: Manager, before: Manager) -> Manager:
+    """Keep the failure of a migration while HA tries again. The node forgets it as soon as any other command ends."""
+    failed = {(guest.name, guest.nodes) for guest in before.resources if guest.cause == "migration-failed"}
+    return manager._replace(
+        resources=tuple(
+            guest._replace(cause="migration-failed")
+            if guest.state == "moving" and (guest.name, guest.nodes) in failed
+            else guest
+            for guest in manager.resources
+        )
+    )
 
 
 def _with_failures(services: Json, lrm_status: Mapping[str, str]) -> Json:
@@ -109,7 +160,11 @@ def _with_failures(services: Json, lrm_status: Mapping[str, str]) -> Json:
         for result in (_json(lrm_status.get(node, "")).get("results") or {}).values():
             name, command, code = result.get("sid"), result.get("state"), result.get("exit_code")
             service = services.get(name, {})
-            if not code or (service.get("node"), service.get("state")) != (node, command):
+            if not code or service.get("node") != node:
+                continue
+            if _UNDER_WAY.get(command) == "moving" and code not in (_WRONG_NODE, _IGNORED):
+                found[name] = {**service, "migration_failed": True}
+            if service.get("state") != command:
                 continue
             if command == "started":
                 found[name] = {**service, "running": 0, "failed_nodes": [node]}
@@ -148,7 +203,10 @@ def _guest(name: str, service: Json, request: str, gone: set[str], *, is_stale: 
     if service.get("failed_nodes") and not service.get("running"):
         return guest._replace(state="failed", nodes=here, cause="start-failed", detail=service["failed_nodes"][-1])
     is_running = word == "started" and service.get("running")
-    return guest._replace(state="running" if is_running else _UNDER_WAY.get(word, "starting"), nodes=here)
+    state = "running" if is_running else _UNDER_WAY.get(word, "starting")
+    target = service.get("target", "") if state == "moving" else ""
+    cause = "migration-failed" if service.get("migration_failed") and state in ("running", "moving") else ""
+    return guest._replace(state=state, nodes=here, cause=cause, detail=target)
 
 
 def _ha(status: Json, *, is_silent: bool, is_used: bool) -> Iterator[tuple[str, str]]:
@@ -175,7 +233,7 @@ def _state(files: Files, name: str, word: str, services: Json, member: Json) -> 
     if not member["online"]:
         return "offline"
     own = _json(files.lrm_status.get(name, ""))
-    if _is_silent(own, files.now):
+    if _is_silent(own, files):
         return "silent" if services else "idle"
     if own.get("mode") in ("shutdown", "restart", "maintenance"):
         return str(own["mode"])
@@ -190,9 +248,9 @@ def _state(files: Files, name: str, word: str, services: Json, member: Json) -> 
     return "no-lock" if state == "lost_agent_lock" else state
 
 
-def _is_silent(status: Json, now: float) -> bool:
+def _is_silent(status: Json, files: Files) -> bool:
     written: float = status.get("timestamp", 0)
-    return now - written > SILENT_S
+    return files.now - written > (SILENT_S if files.is_writable else WATCHDOG_S)
 
 
 def _json(text: str) -> Json:

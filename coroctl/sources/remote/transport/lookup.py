@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shlex
 import subprocess
+import time
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import Final
 
+from coroctl.sources.managers.proxmox import script
 from coroctl.sources.remote.transport.route import CONNECT_S, THIS_HOST, Route, is_address
 
 NAMES_MAX: Final = 9
 """A node has a name, and an address on each of up to eight links."""
 HOPS_MAX: Final = 4
-PROXMOX_NODES: Final = "/etc/pve/nodes"
+KEYS_KEPT_S: Final = 30
+"""How long the list of Proxmox VE's host keys is used, so that a hung /etc/pve does not delay each node anew."""
 _INHERITED: Final = ("user", "port", "proxyjump", "identityfile", "certificatefile", "identitiesonly")
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,252}")
 _HOP: Final = re.compile(r"(?:ssh://)?(.*@)?\[?(.*?)\]?(?::(\d+))?")
@@ -120,10 +123,15 @@ def _proxmox_key(name: str) -> tuple[str, ...]:
 
     Since Proxmox VE 8.2, the keys are no longer in a file that ssh reads by itself.
     """
-    file = f"{PROXMOX_NODES}/{name}/ssh_known_hosts"
-    if not (_NAME.fullmatch(name) and os.access(file, os.R_OK)):
+    file = _proxmox_keys(time.monotonic() // KEYS_KEPT_S).get(name)
+    if not (_NAME.fullmatch(name) and file):
         return ()
     return (*_option("HostKeyAlias", name), *_option("GlobalKnownHostsFile", file))
+
+
+@lru_cache(maxsize=1)
+def _proxmox_keys(_period: float) -> Mapping[str, str]:
+    return script.host_key_files()
 
 
 def _option(key: str, value: str) -> tuple[str, ...]:

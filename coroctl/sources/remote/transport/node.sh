@@ -124,7 +124,7 @@ watch_manager() {
 
 # The addresses by which the nodes of Proxmox VE know each other, apart from corosync.
 send_members() {
-    grep -oE '"id":[^}]*' etc/pve/.members | while read -r line; do say - member "$line"; done
+    quick_read grep -oE '"id":[^}]*' etc/pve/.members | while read -r line; do say - member "$line"; done
 }
 
 watch_node() {

@@ -1,14 +1,48 @@
-# The part of node.sh that reads Proxmox VE and its Ceph. Files are listed in lines of the form NAME:LINE.
+# The part of node.sh that reads Proxmox VE and its Ceph. coroctl on a node runs these functions, too.
+# Files are listed in lines of the form NAME:LINE.
 
 packed() { section "$1.gz"; gzip -n | base64; }
 
-report_proxmox() {
+# in_turn FILE SECONDS COMMAND...: run a command that touches /etc/pve under a lock on FILE, which is only opened.
+# If pmxcfs hangs, a reader blocks and cannot be killed. It keeps the lock, so later ones, also those of other
+# processes, give up with $BLOCKED instead of piling up. The output is held back until the lock is free again, or a
+# stalled connection would keep it.
+BLOCKED=75
+in_turn() (
+    printed=$(
+        exec 5>&-
+        if [ -r "$1" ]; then
+            exec 9<"$1"
+            flock -w "$2" -E $BLOCKED 9
+            [ $? != $BLOCKED ] || { echo "/etc/pve does not respond" >&2; exit $BLOCKED; }
+        fi
+        shift 2
+        "$@"
+    )
+    code=$?
+    [ -z "$printed" ] || printf '%s\n' "$printed"
+    exit $code
+)
+
+# Root locks a file that only root can open, so that no other user can make /etc/pve seem to hang.
+quick_read() {
+    if [ -r etc/corosync/authkey ]; then in_turn etc/corosync/authkey 3 "$@"; else in_turn usr/bin/pvecm 3 "$@"; fi
+}
+
+# The files of many guests can take seconds, for which a quick read must not wait.
+long_read() { in_turn usr/bin 20 "$@"; }
+
+report_proxmox() { quick_read pve_status; [ $? != $BLOCKED ] || section hung; }
+
+pve_status() {
     section members
     if ! cat etc/pve/.members; then
         if [ -e etc/pve/.members ]; then section denied; else section unmounted; fi
         return
     fi
     section now; echo $(($(date +%s) / 10 * 10))
+    section rings  # corosync stores the number of each new membership.
+    for file in var/lib/corosync/ringid_*; do echo $(stat -c %Y "$file") $(od -An -tu8 "$file"); done
     section mode; stat -c %A etc/pve/nodes
     section changed; stat -c %Y etc/pve/ha/resources.cfg
     for file in etc/corosync/corosync.conf etc/pve/corosync.conf etc/pve/nodes/*/lrm_status; do
@@ -81,17 +115,27 @@ pve_configurations() (
 
 # Each file costs several calls to pmxcfs, so they are read only after a change, and twice a minute.
 report_configurations() {
-    occasion="$(cat etc/pve/.vmlist etc/pve/ha/resources.cfg | cksum) $(($(date +%s) / 30))"
+    occasion="$(quick_read pve_checksum)" || return
+    occasion="$occasion $(($(date +%s) / 30))"
     case $old in *"<$occasion>"*) printf %s "${old%?@section@ end}"; return ;; esac
     section occasion; echo "<$occasion>"
+    long_read pve_listing
+}
+
+pve_checksum() { cat etc/pve/.vmlist etc/pve/ha/resources.cfg | cksum; }
+
+pve_listing() {
     section changed; stat -c %Y etc/pve/ha/resources.cfg
     pve_configurations | packed listing
 }
 
-report_ceph() { section health; [ ! -e etc/pve/ceph.conf ] || ask_ceph health 2>&1; }
+report_ceph() { section health; ! quick_read test -e etc/pve/ceph.conf || ask_ceph health 2>&1; }
 
-guests() { pve_shared && pve_configurations; }
+guests() { quick_read pve_shared && long_read pve_configurations; }
 
+host_key_files() { for file in etc/pve/nodes/*/ssh_known_hosts; do [ ! -r "$file" ] || echo "$file"; done; }
+
+# A node without daemons of Ceph may lack the link /etc/ceph/ceph.conf.
 ask_ceph() {
     case "$1 ${2-}" in
     'health ' | 'node ls' | 'mon ok-to-stop' | 'osd ok-to-stop' | 'mds ok-to-stop') ;;
@@ -101,6 +145,7 @@ ask_ceph() {
 }
 
 watch_proxmox() {
+    say proxmox begun
     every 15 ceph &
     every 5 configurations &
     every 3 proxmox

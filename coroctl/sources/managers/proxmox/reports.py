@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import re
 import zlib
 from typing import TYPE_CHECKING, Final
 
@@ -13,10 +14,15 @@ from coroctl.sources.managers.proxmox import status as proxmox
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from coroctl.sources.remote.manager_reports import Sections
+    from coroctl.sources.sections import Sections
 
 NAMES: Final = ("proxmox", "configurations", "ceph")
 UNPACKED_MAX: Final = 16 << 20
+
+
+def is_readable(main: Sections) -> bool:
+    """Return whether the main report has come from a mounted /etc/pve."""
+    return "now" in main
 
 
 def joined(reports: Mapping[str, Sections], before: Manager | MissingData | None) -> Manager | MissingData:
@@ -26,13 +32,15 @@ def joined(reports: Mapping[str, Sections], before: Manager | MissingData | None
         return MissingData("manager", "only root may read /etc/pve")
     if "unmounted" in main:
         return proxmox.NOT_MOUNTED
+    if "hung" in main:
+        return proxmox.HUNG
     last = before if isinstance(before, Manager) else Manager(proxmox.NAME, ())
     configurations = reports.get("configurations", {})
     try:
-        found = proxmox.parse(_files(main, configurations, reports.get("ceph", {})), last.guests)
+        found = proxmox.parse(_files(main, configurations, reports.get("ceph", {})), last)
     except Exception as error:  # noqa: BLE001 - whatever a host answers, the console goes on
         return MissingData("manager", str(error) or type(error).__name__)
-    is_behind = configurations and configurations.get("changed") != main["changed"]
+    is_behind = "changed" in configurations and configurations["changed"].strip() != main["changed"].strip()
     if is_behind and found.losses is None and last.losses is not None:  # A guest has just been added to HA.
         return found._replace(losses=last.losses, unexamined="")
     return found
@@ -40,6 +48,8 @@ def joined(reports: Mapping[str, Sections], before: Manager | MissingData | None
 
 def _files(main: Sections, configurations: Sections, ceph: Sections) -> proxmox.Files:
     texts = {name: data.decode(errors="replace") for name, data in main.items()}
+    listing = _unpacked(configurations["listing.gz"]) if "listing.gz" in configurations else ""
+    ring_changed, ring = _last_ring(texts["rings"])
     return proxmox.Files(
         members=texts["members"],
         is_writable=texts["mode"][2:3] == "w",
@@ -49,12 +59,18 @@ def _files(main: Sections, configurations: Sections, ceph: Sections) -> proxmox.
         resources_changed=int(texts["changed"] or 0),
         lrm_status={name.split("/")[-2]: text for name, text in texts.items() if name.endswith("/lrm_status")},
         now=int(texts["now"]),
-        texts=texts_in(
-            _unpacked(main["shared.gz"]) + (_unpacked(configurations["listing.gz"]) if configurations else "")
-        ),
+        texts=texts_in(_unpacked(main["shared.gz"]) + listing),
         replication=_unpacked(main["replication.gz"]),
         ceph=ceph.get("health", b"").decode(errors="replace"),
+        ring=ring,
+        ring_changed=ring_changed,
     )
+
+
+def _last_ring(lines: str) -> tuple[int, int | None]:
+    """Return when corosync stored its last membership, and its number. A former node ID leaves an older file."""
+    stored = [(int(at), int(number)) for at, number in re.findall(r"(?m)^(\d+) (\d+)$", lines)]
+    return max(stored) if stored else (0, None)
 
 
 def _unpacked(data: bytes) -> str:
