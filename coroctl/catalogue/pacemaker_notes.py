@@ -5,6 +5,10 @@ from typing import Final
 SENTENCES: Final = {
     "simulation-unread": "the output of crm_simulate is not understood[: {line}]",
     "may-wait-for-stop": "Pacemaker cannot stop {name} on {host}, and what moves there may wait for that",
+    "standby-unusual": (
+        "the attribute standby of {nodes:nodes} is set twice, has a rule, or is off until a reboot; correct it by hand"
+    ),
+    "standby-on-fail": "on-fail=standby has put {node:node} in standby, which only `crm_resource --cleanup` ends",
     "actions-succeed": "every stop, start and fencing that Pacemaker plans succeeds",
     "fenced-by-pacemaker": "Pacemaker fences {name}",
     "promoted": "{name} is promoted on {host}",

@@ -104,7 +104,7 @@ def reaction(manager: Manager, question: Question, output: str) -> Reaction:
         (*notes, *fenced),
         (Note("actions-succeed"),),
         interrupts=any(note.code in ("promoted", "runs-on-remote") for note in notes),
-        unknowns=tuple(_doubts(lines, steps)),
+        unknowns=(*_doubts(lines, steps), *_standby_doubts(status, ids, question)),
     )
 
 
@@ -114,6 +114,15 @@ def _doubts(lines: list[str], steps: list[Step]) -> Iterator[Note]:
     for step in map(_step, filter(_BLOCKED.search, lines)):
         if step and step.verb in ("Stop", "Demote", *_MOVES) and step.source in targets:
             yield Note("may-wait-for-stop", {"name": step.resource, "host": step.source})
+
+
+def _standby_doubts(status: str, ids: dict[str, NodeId], question: Question) -> Iterator[Note]:
+    """Yield why crm_attribute may succeed, and leave the node's standby as it is."""
+    if "@unusual-standby@" in status:
+        yield Note("standby-unusual", {"nodes": (*question.suspended, *question.resumed)})
+    for name, node in ids.items():
+        if node in question.resumed and re.search(rf"Node {re.escape(name)}\b.*standby \(on-fail", status):
+            yield Note("standby-on-fail", {"node": node})
 
 
 def _step(line: str) -> Step | None:

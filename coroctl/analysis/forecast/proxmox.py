@@ -36,7 +36,7 @@ def reaction(manager: Manager, ids: Mapping[str, NodeId], question: Question, vo
     fates = [Fate(name, one.node, why=Note(codes.get(name, "no-ha"))) for name, one in others.items() if one.is_active]
     if votes.quorate:
         fates += ha.fates(lost, stopped | drained, left - drained, drains=bool(drained))
-        fates += (fate for name, node in ids.items() if node in question.resumed for fate in ha.returns(name))
+        fates += (fate for name, node in ids.items() if node in question.resumed for fate in ha.returns(name, left))
     else:
         hit = (one for one in ha.guests.values() if one.nodes[0] in gone)
         fates += [Fate(one.name, one.nodes[0], why=Note("quorum-goes")) for one in hit]

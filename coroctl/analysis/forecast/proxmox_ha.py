@@ -83,14 +83,26 @@ class Ha:
                 free[target] -= status.memory
             yield Fate(name, source, target, None, journey.is_migration, notes)
 
-    def returns(self, node: str) -> Iterator[Fate]:
-        """Yield the guests that HA moves back when the node's maintenance ends."""
+    def returns(self, node: str, online: Collection[str]) -> Iterator[Fate]:
+        """Yield the guests that HA moves to the node when its maintenance ends.
+
+        A guest goes there if it has come from there and its rules allow that, or if they prefer it to the present node.
+        """
+        usable = {node, *(other for other in online if self._states.get(other) in (*_READY, *_BROKEN))}
+        places = {name: guest.nodes[0] for name, guest in self.guests.items()}
         for name, guest in self.guests.items():
-            source = guest.nodes[0]
-            if guest.home == node and source != node:
-                notes = tuple(self._needs.notes(Journey(name, source, frozenset({node}), is_migration=True)))
-                why = _obstacle(notes)
-                yield Fate(name, source, why=why) if why else Fate(name, source, node, None, True, notes)
+            source = places.pop(name)
+            allowed = self._rules.allowed(name, usable, places)
+            places[name] = source
+            is_drawn = node in allowed and (guest.home == node or source not in allowed)
+            if source == node or not is_drawn or not self._rules.fails_back(name):
+                continue
+            notes = tuple(self._needs.notes(Journey(name, source, frozenset({node}), is_migration=True)))
+            if why := _obstacle(notes):
+                yield Fate(name, source, why=why)
+            else:
+                places[name] = node
+                yield Fate(name, source, node, is_migration=True, notes=notes)
 
     def _refusals(self, guest: ManagedResource, allowed: set[str], *, is_clean: bool, drains: bool) -> Iterator[Note]:
         state = self._states.get(guest.nodes[0])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.forecast.proxmox_files import number_of, sections
+from coroctl.analysis.forecast.proxmox_files import is_true, number_of, sections
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -24,9 +24,17 @@ class Rules:
             for name in () if rule.is_on("disable") else rule.words("resources"):
                 self._by_guest.setdefault(name, []).append(rule)
         groups = {one.name: one for one in sections(texts.get("ha/groups.cfg", ""))}
+        self._without_failback: set[str] = set()
         for guest in sections(texts.get("ha/resources.cfg", "")):
+            name = f"{guest.kind}:{number_of(guest.name)}"
             if group := groups.get(guest.values.get("group", "")):
-                self._by_guest.setdefault(f"{guest.kind}:{number_of(guest.name)}", []).append(group)
+                self._by_guest.setdefault(name, []).append(group)
+            if not is_true(guest.values.get("failback", "1")) or (group and group.is_on("nofailback")):
+                self._without_failback.add(name)
+
+    def fails_back(self, name: str) -> bool:
+        """Return True if HA moves the running guest to a better node that has become available."""
+        return name not in self._without_failback
 
     def allowed(self, name: str, usable: set[str], places: Mapping[str, str]) -> set[str]:
         """Return the allowed nodes of the highest priority, apart from the rules that are `unknown`."""

@@ -166,7 +166,7 @@ def _safety_checks(snapshot: Snapshot, operation: OperationRequest) -> Iterator[
     else:
         no_quorum = "" if snapshot.quorate else "there is no quorum"
     yield _check("quorum", no_quorum, "the cluster has quorum", safety=True)
-    inert = _why_inert(snapshot)
+    inert = _why_inert(snapshot, operation.action)
     yield _check("manager", inert, "the cluster manager acts on requests", safety=True)
     if not inert:
         why = obstacle(snapshot, operation.node, operation.action)
@@ -179,11 +179,11 @@ def why_unseen(snapshot: Snapshot) -> str:
     return why and f"{snapshot.manager.name if snapshot.manager else 'the cluster manager'} cannot be asked: {why}"
 
 
-def _why_inert(snapshot: Snapshot) -> str:
+def _why_inert(snapshot: Snapshot, action: ChangeKind) -> str:
     manager = snapshot.manager
     if (why := why_unseen(snapshot)) or manager is None:
         return why
-    if manager.name != "Pacemaker" and not manager.resources:
+    if action in DRAINS and manager.name != "Pacemaker" and not manager.resources:
         return "no guest is managed by HA, so nothing would move; migrate the guests with pvenode migrateall TARGET"
     return next((_INERT[code] for code, _ in manager.problems if code in _INERT), "")
 
@@ -206,7 +206,8 @@ def _nothing(snapshot: Snapshot, manager: Manager, operation: OperationRequest) 
     node = operation.node
     if any(resource.is_under_way for resource in manager.resources):
         return ""
-    if operation.action not in DRAINS and is_in_service(manager, node):
+    # HA may have a request in its queue that the node's state does not show yet. Only `disable` cancels that.
+    if operation.action not in DRAINS and manager.name == "Pacemaker" and is_in_service(manager, node):
         return f"{named(snapshot, node)} is not {drained_state(manager)}"
     if operation.action is ChangeKind.SUSPEND and is_drained(manager, node) and not active_on(manager, node):
         return f"{named(snapshot, node)} is already {drained_state(manager)}, and empty"

@@ -5,7 +5,7 @@ import pytest
 from coroctl.changes import ChangeKind
 from tests.control.draining.scripted import Scripted
 from tests.forecast.test_ok_to_stop import cluster
-from tests.sources.pacemaker_cib import Cib, clone, location, primitive
+from tests.sources.pacemaker_cib import Cib, clone, location, pairs, primitive
 
 pytestmark = [pytest.mark.needs("crm_simulate"), pytest.mark.thorough]
 
@@ -35,8 +35,8 @@ class Pacemaker(Scripted):
         self.cib.apply("--simulate", *words)
         self.read()
 
-    def standby(self, node, *more):
-        self.cib.run("crm_attribute", "--node", node, "--name", "standby", "--update", "on", *more)
+    def standby(self, node, *more, value="on"):
+        self.cib.run("crm_attribute", "--node", node, "--name", "standby", "--update", value, *more)
         self.settle()
 
 
@@ -86,6 +86,35 @@ def test_maintenance_mode_is_refused(tmp_path):
     cib.run("crm_attribute", "--name", "maintenance-mode", "--update", "true")
     [check] = Pacemaker(cib).preflight(SUSPEND, 1).failing(("manager",))
     assert "maintenance-mode" in check.reason
+
+
+RULE = '<rule id="r" score="0"><date_expression id="d" operation="lt" end="2001-01-01"/></rule>'
+
+
+@pytest.mark.parametrize(
+    "sets",
+    [
+        pairs("instance_attributes", "a", "standby=off") + pairs("instance_attributes", "b", "standby=off"),
+        pairs("instance_attributes", "a", "standby=on").replace("<nvpair", f"{RULE}<nvpair"),
+    ],
+)
+def test_a_standby_that_the_command_would_not_set_is_refused(pacemaker, sets):
+    pacemaker.cib.edit('<node id="1" uname="n1"/>', f'<node id="1" uname="n1">{sets}</node>')
+    pacemaker.settle()
+    assert "correct it by hand" in pacemaker.failures(SUSPEND, 1)["forecast"]
+    assert not pacemaker.failures(SUSPEND, 2)
+
+
+def test_a_standby_that_is_off_until_a_reboot_is_refused(pacemaker):
+    pacemaker.standby("n1", "--lifetime", "reboot", value="off")
+    assert "off until a reboot" in pacemaker.failures(SUSPEND, 1)["forecast"]
+
+
+def test_a_standby_after_a_failure_needs_a_clean_up(tmp_path):
+    monitor = '<operations><op id="m" name="monitor" interval="3s" on-fail="standby"/></operations>'
+    pacemaker = Pacemaker(Cib(tmp_path, primitive("web", inner=monitor), location("web", "n1", "100")))
+    pacemaker.settle("--op-inject=web_monitor_3000@n1=1")
+    assert "crm_resource --cleanup" in pacemaker.failures(RESUME, 1)["forecast"]
 
 
 def test_an_unmanaged_resource_stays(tmp_path):

@@ -94,6 +94,23 @@ def test_resuming_waits_for_the_guest_to_return(tmp_path):
 
 
 @pytest.mark.parametrize(
+    ("file", "more", "returning"),
+    [
+        ("ha/resources.cfg", "\tfailback 0\n", []),
+        ("ha/rules.cfg", "resource-affinity: r\n\tresources vm:100,ct:102\n\taffinity positive\n", []),
+        ("ha/rules.cfg", "node-affinity: r\n\tresources ct:102\n\tnodes node1:2,node3:1\n", []),
+        ("ha/rules.cfg", "node-affinity: r\n\tresources vm:101\n\tnodes node3\n", ["ct:102", "vm:101"]),
+    ],
+)
+def test_the_rules_decide_which_guests_return(tmp_path, file, more, returning):
+    recording = scene("ha-maintenance-on-node3")
+    recording.files[file] = f"{recording.files.get(file, '').rstrip()}\n{more}"
+    proxmox = Proxmox(tmp_path, recording)
+    [forecast] = proxmox.forecast(proxmox.snapshot, [plan.question(OperationRequest(RESUME, 3))])
+    assert sorted(plan.changing(forecast)) == returning
+
+
+@pytest.mark.parametrize(
     ("action", "force", "verdict"),
     [(SUSPEND, (), "ok"), (MAINTENANCE, (), "failed"), (MAINTENANCE, ("ok-to-stop",), "ok")],
 )
@@ -149,10 +166,10 @@ def test_a_change_since_the_preflight_is_a_refusal(healthy):
     assert (report.verdict, report.why, healthy.ran) == ("refused", "the cluster has changed since the preflight", [])
 
 
-def test_only_a_suspension_or_a_resumption_can_have_nothing_to_do(tmp_path):
+def test_only_a_suspension_can_have_nothing_to_do(tmp_path):
     proxmox = Proxmox(tmp_path, scene("ha-maintenance-on-node3"))
     assert proxmox.preflight(SUSPEND, 3).nothing == "node3 is already in maintenance mode, and empty"
-    assert proxmox.preflight(RESUME, 1).nothing == "node1 is not in maintenance mode"
+    assert not proxmox.preflight(RESUME, 1).nothing  # It cancels a request that HA has not shown yet.
     assert not proxmox.preflight(MAINTENANCE, 3).nothing
 
 

@@ -93,6 +93,22 @@ with_standby() {
         { print }'
 }
 
+# unusual_standby NODE VALUE: say if crm_attribute would not have the effect of `with_standby` on this CIB. It cannot
+# choose among several values, would overwrite one that has a rule, and is overridden by an "off" until the reboot.
+unusual_standby() {
+    node=$1 awk -v value="$2" '
+        /<(node|node_state) / { is_named = index($0, " uname=\"" ENVIRON["node"] "\""); is_lasting = /<node / }
+        /<instance_attributes/ { has_rule = has_standby = 0 }
+        is_named && /<rule / { has_rule = 1 }
+        is_named && /<nvpair.* name="standby"/ {
+            has_standby = 1
+            if (is_lasting ? ++count > 1 : value == "on" && tolower($0) !~ / value="(on|true|yes|y|1)"/) is_unusual = 1
+        }
+        has_rule && has_standby { is_unusual = 1 }
+        /<\/(node|node_state)>|<(node|node_state) .*\/>$/ { is_named = 0 }
+        END { if (is_unusual) print "@unusual-standby@" }'
+}
+
 # Most of a simulation's time goes into validation, which a live CIB has passed. An older schema needs its upgrade.
 without_validation() {
     case $(crm_simulate --version) in 'Pacemaker 2.'*) major=3 ;; 'Pacemaker 3.'*) major=4 ;; *) major=other ;; esac
@@ -119,6 +135,7 @@ simulate() (
     ${sudo_simulate-} cibadmin --query >&7 || exit
     export CIB_file=/dev/fd/7
     grep '<nvpair.* name="shutdown-lock"' $CIB_file
+    [ -z "$node" ] || unusual_standby "$node" "$standby" <$CIB_file
     with_shutdown "$stopped" <$CIB_file | with_standby "$node" "$standby" | sed -e "$quorum" | without_validation |
         crm_simulate --xml-pipe --run --save-output=/dev/fd/8 "$@" 2>/dev/null ||
         { echo "crm_simulate failed with exit code $?" >&2; exit 1; }

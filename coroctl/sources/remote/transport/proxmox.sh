@@ -56,7 +56,7 @@ pve_status() {
 # Only the keys that coroctl uses leave the node: others hold passwords and descriptions.
 pve_shared() (
     cd etc/pve || exit
-    keys='state|group|nodes|restricted|strict|resources|affinity|disable|shared'
+    keys='state|group|nodes|restricted|strict|failback|nofailback|resources|affinity|disable|shared'
     keys="$keys|target|source|schedule|remove_job|map|live-migration-capable"
     set --
     for file in .vmlist .rrd datacenter.cfg storage.cfg replication.cfg ha/resources.cfg ha/groups.cfg ha/rules.cfg \
