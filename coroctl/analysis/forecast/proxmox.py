@@ -8,6 +8,7 @@ from coroctl.analysis.forecast.others import Reaction
 from coroctl.analysis.forecast.proxmox_ha import Fate, Ha, gathered
 from coroctl.analysis.forecast.proxmox_needs import DOUBTS, REMARKS
 from coroctl.analysis.forecast.values import Move
+from coroctl.analysis.proxmox_nodes import armed_nodes
 from coroctl.catalogue.forecast import Note
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ def reaction(manager: Manager, ids: Mapping[str, NodeId], question: Question, vo
         {name for name, node in ids.items() if node in nodes}
         for nodes in (question.lost, question.stopped, votes.members)
     )
-    reset = set() if votes.quorate else (_armed(manager) & {*ids}) - lost - stopped
+    reset = set() if votes.quorate else (armed_nodes(manager) & {*ids}) - lost - stopped
     drained = {name for name, node in ids.items() if node in question.suspended}
     gone = lost | stopped | reset | drained
     others = {name: one for name, one in ha.usage.guests.items() if one.node in gone and name not in ha.guests}
@@ -51,14 +52,6 @@ def reaction(manager: Manager, ids: Mapping[str, NodeId], question: Question, vo
         tuple(_assumptions(ha, {fate.target for fate in fates if fate.target}, files)),
         (*([Note("guests-unknown", {"names": unknown})] if unknown else ()), *gathered(fates, DOUBTS)),
     )
-
-
-def _armed(manager: Manager) -> set[str]:
-    """Return the nodes that hold an HA lock. Without quorum, they stop feeding their watchdog."""
-    if ("disarmed", "") in manager.problems:
-        return set()
-    master = dict(manager.facts).get("HA master")
-    return {one.name for one in manager.nodes if one.state in ("active", "restart", "shutdown") or one.name == master}
 
 
 def _move(fate: Fate, ids: Mapping[str, NodeId]) -> Move:
