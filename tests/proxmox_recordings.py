@@ -1,9 +1,11 @@
 """Play what the real programs of Proxmox VE wrote; tests/data/proxmox/README.md describes the scenes.
 
-recording = Recording("ha-healthy", "node1")
-with recording.editing("ha/manager_status") as status:  # optional
-    status["node_status"]["node3"] = "maintenance"
-manager = recording.manager(tmp_path)
+For example:
+
+    recording = Recording("ha-healthy", "node1")
+    with recording.editing("ha/manager_status") as status:
+        status["node_status"]["node3"] = "maintenance"
+    manager = recording.manager(tmp_path)
 """
 
 import json

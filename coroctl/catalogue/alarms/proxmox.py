@@ -24,8 +24,8 @@ CAUSES = {
     "node-shutdown": "{} is shutting down",
     "start-failed": "it has failed to start on {}",
     "halted": "QEMU has halted it ({})",
-    "migration-failed": "its migration has failed",
-    "out-of-reach": "it was on {}, which is out of reach",
+    "migration-failed": "migration failed",
+    "out-of-reach": "{} is out of reach",
     "no-master": "there is no HA master",
 }
 
