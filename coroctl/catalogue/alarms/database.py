@@ -36,7 +36,7 @@ ROWS = (
         "fix that before the next failover; if it is a stray file, move it out of the data directory",
         takeover=UNAFFECTED),
     row("database.upgrade-stalled", DEGRADED, "the database still needs a restart after its upgrade[: {detail}]",
-        "fix what it waits for, or restart the database's unit there by hand;"
+        "the restart follows by itself once that is resolved, or you can restart the database's unit there by hand;"
         " until then, PL/pgSQL, extensions and replication may fail", takeover=DOUBTFUL),
     row("database.low-space", DEGRADED, "the data disk is nearly full[: {detail}]",
         "free some space or enlarge the disk, but never delete files in pg_wal", takeover=UNAFFECTED),
@@ -55,7 +55,8 @@ ROWS = (
         "make them the same on all nodes: configuration files and ALTER SYSTEM are not replicated", takeover=DOUBTFUL),
     row("database.needs-restart", MINOR, "settings wait for a restart[: {detail}]",
         "restart one node at a time, the master last: systemctl restart coroctl-postgresql-standby on a standby,"
-        " or coroctl-postgresql on the master; a promotion does not apply them", takeover=UNAFFECTED),
+        " or coroctl-postgresql on the master; to lower a limit such as max_connections, begin with the master;"
+        " a promotion does not apply them", takeover=UNAFFECTED),
     row("database.upgrade-pending", MINOR, "the database was upgraded, and will be restarted[: {detail}]",
         "wait: corolistener restarts the standbys one at a time, and then the primary", takeover=PENDING),
     row("database.replay-lags", MINOR, "its queries see old data[: {detail}]",

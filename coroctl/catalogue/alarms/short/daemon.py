@@ -78,7 +78,7 @@ SHORT = {
     "database.settings-differ": ("database settings differ from the master's", "make them the same on all nodes"),
     "database.needs-restart": ("settings wait for a restart", "restart the database there, one node at a time"),
     "database.upgrade-pending": ("the upgraded database will be restarted", "wait: the nodes restart it in turn"),
-    "database.upgrade-stalled": ("the upgraded database needs a restart", "fix what coroctl status names"),
+    "database.upgrade-stalled": ("the upgraded database needs a restart", "see in coroctl status what it waits for"),
     "database.replay-lags": ("its queries see old data", "look for a long query or a slow disk"),
     "database.former-data": ("replaced data takes up space", "delete it, unless you need what only it contains"),
     "guard.unguarded": ("the service can outlive its lease", "change what coroctl status names, on every node"),

@@ -230,7 +230,7 @@ def _unsupported(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[
 def _archive(instance: Instance, facts: _Facts) -> Iterator[Finding]:
     # A standby that was promoted before its restart has silently ended the archiving of its predecessor.
     if not facts.is_archiving and facts.settings.get("archive_mode", "off").lower() in (*_DURABLE, "always"):
-        yield Kind.ARCHIVE_STALLED, "nothing is archived until the primary is restarted with the saved archive_mode"
+        yield Kind.ARCHIVE_STALLED, "nothing is archived until a server that was started with archive_mode is primary"
     if record := archive_record.read(instance):
         if record.gap:
             yield Kind.ARCHIVE_GAP, record.gap
