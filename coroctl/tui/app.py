@@ -107,7 +107,7 @@ class ClusterApp(TerminalApp):
         if self._offered != (offered := (self.places, view.snapshot.is_for_corolistener, view.snapshot.has_manager)):
             self._offered = offered
             for screen in (self._overview, *self._others()):
-                screen.refresh_bindings()  # actions and VMs are offered only where corolistener is meant to run
+                screen.refresh_bindings()  # the actions depend on what manages the cluster
 
     def show_age(self) -> None:
         if (view := self.follower.aged()) is not None:
@@ -240,8 +240,12 @@ class ClusterApp(TerminalApp):
     def open_commands(self, message: CommandsWanted) -> None:
         from coroctl.tui.screens.commands import CommandsScreen
 
-        if self._current.view is not None and not self.screen.is_modal:
-            self.push_screen(CommandsScreen(self._current.view, self._overview.forecaster, message))
+        if self._current.view is None or self.screen.is_modal:
+            return
+        allowed = filter(self._overview.allows, IN_CONSOLE)
+        keys = {action: key_of(self.screen, name_of(action)) for action in allowed}
+        dialog = CommandsScreen(self._current.view, self._overview.forecaster, message, keys)
+        self.push_screen(dialog, lambda wanted: None if wanted is None else self.post_message(wanted))
 
     @on(ShellWanted)
     def open_shell(self, message: ShellWanted) -> None:
@@ -258,11 +262,11 @@ class ClusterApp(TerminalApp):
     def open_action(self, message: Wanted) -> None:
         """Open the dialog of an action, or the menu of actions if none was chosen yet."""
         screen = self.screen
-        if not self._overview.acts or screen.is_modal:
+        if screen.is_modal:
             return
         if message.action is not None:
             self._act(message, message.action)
-        elif isinstance(screen, ActingScreen):
+        elif self._overview.acts and isinstance(screen, ActingScreen):
             self._open_menu(screen, message)
 
     def _open_menu(self, screen: ActingScreen, wanted: Wanted) -> None:
@@ -328,7 +332,13 @@ class ClusterApp(TerminalApp):
         """Open the action's dialog. If a VM is to move, ask for the target node first."""
         view = self._current.view
         assert view is not None
-        if "node" in action.arguments and not wanted.node:
+        if not self._overview.allows(action):  # Every way to a dialog ends here, so this keeps a console read-only.
+            return
+        if self._overview.drains:
+            from coroctl.tui.screens.drain_dialog import DrainScreen
+
+            self.push_screen(DrainScreen(self.cluster, wanted, action, view))
+        elif "node" in action.arguments and not wanted.node:
             self._ask(
                 f"{action.label} {wanted.label} to",
                 lambda now: {one.nodeid: Choice(label(one), one.address) for one in targets(now, wanted.runs_on)},
@@ -368,7 +378,7 @@ class ClusterApp(TerminalApp):
         view = self._current.view
         node = view.snapshot.node(step.node) if view else None
         action = next((one for one in IN_CONSOLE if one.command == step.opens), None)
-        if node is not None and action is not None and self._overview.acts:
+        if node is not None and action is not None and self._overview.allows(action):
             self.post_message(Wanted(action, node.nodeid, label(node), node.prio))
         elif node is not None and (action is not None or step.opens == "node"):
             self.post_message(Opened(node.nodeid))

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 def offers(view: View, node: Node) -> tuple[ChangeKind, ...]:
     """Return the actions that apply to the node, in the order of the menu. Without quorum there are none."""
     snapshot = view.snapshot
+    if manager_actions(snapshot):
+        return tuple(in_place_of_commands(snapshot, node).values())
     if not snapshot.is_for_corolistener or snapshot.quorate is False:
         return ()
     state, is_master = standing(snapshot, node), node.role is Role.MASTER
@@ -51,9 +53,36 @@ def offers(view: View, node: Node) -> tuple[ChangeKind, ...]:
     return tuple(one for one in IN_CONSOLE if applies[one])
 
 
+def manager_actions(snapshot: Snapshot) -> tuple[ChangeKind, ...]:
+    """Return the actions that Pacemaker or Proxmox VE carries out on this cluster; none on any other."""
+    if not snapshot.has_manager:
+        return ()
+    from coroctl.control.draining import plan  # It loads the forecasts, for which the first frame must not wait.
+
+    return plan.ACTIONS if plan.applies(snapshot) else ()
+
+
+def in_place_of_commands(snapshot: Snapshot, node: Node) -> dict[str, ChangeKind]:
+    """Return the action for a node of Pacemaker or Proxmox VE, by the line of the command that it replaces.
+
+    A maintenance does the same there as a suspension, so it is not offered beside it.
+    """
+    from coroctl.analysis.manager_commands import for_node
+    from coroctl.control.draining import plan
+
+    manager = snapshot.manager
+    if manager is None or not plan.applies(snapshot) or snapshot.quorate is False:
+        return {}
+    action = ChangeKind.RESUME if plan.is_drained(manager, node.nodeid) else ChangeKind.SUSPEND
+    if plan.obstacle(snapshot, node.nodeid, action):
+        return {}
+    return {command.line: action for command in for_node(manager, node.nodeid)[:1]}
+
+
 def offers_removal(view: View, node: Node) -> bool:
     """Return True if the node is gone, and the others could remove it. The console only copies that command."""
-    return bool(offers(view, node)) and standing(view.snapshot, node) in (Standing.OFFLINE, Standing.FENCED)
+    is_gone = standing(view.snapshot, node) in (Standing.OFFLINE, Standing.FENCED)
+    return is_gone and view.snapshot.is_for_corolistener and bool(offers(view, node))
 
 
 def vm_offers(view: View, vm: VmView | UnmanagedVm) -> tuple[ChangeKind, ...]:

@@ -13,12 +13,13 @@ from coroctl.analysis import manager_commands
 from coroctl.analysis.workloads import workloads
 from coroctl.catalogue.tasks import TASKS, Task
 from coroctl.changes import OF_A_PAUSE, ON_VMS, ChangeKind
+from coroctl.control.draining import plan
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeStatus, Role, label, named
 from coroctl.shell_commands import word
 from coroctl.tui.legend import LEGEND
 from coroctl.tui.messages import Opened, ResourceOpened, ShellWanted, VmOpened, Wanted
-from coroctl.tui.offers import all_vm_offers, offers, offers_removal, vm_offers
+from coroctl.tui.offers import all_vm_offers, in_place_of_commands, offers, offers_removal, vm_offers
 from coroctl.tui.presenters import resources
 from coroctl.tui.screens.configuration import ConfigurationScreen
 from coroctl.tui.screens.history import HistoryScreen
@@ -27,7 +28,7 @@ from coroctl.tui.screens.page import ActingScreen
 from coroctl.tui.screens.tasks import Item, ScreenKeys, TasksScreen, legend
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from textual.message import Message
 
@@ -45,6 +46,11 @@ _OF_MANAGERS: Final = {
     "Clear": "unban ban constraint",
 }
 """Words for a cluster manager's command that empties a node, and for others by the first word of their label."""
+_ON_MANAGERS: Final = {
+    ChangeKind.SUSPEND: ("Suspend: empty {}", f"suspend maintenance {_OF_MANAGERS['empty']} patch take out"),
+    ChangeKind.RESUME: ("Resume {}", "resume end finish undrain unstandby; bring back return online"),
+}
+"""The title and the words of a task on Pacemaker and Proxmox VE, where it also stands for a maintenance."""
 
 
 class ClusterTasks:
@@ -71,7 +77,7 @@ class ClusterTasks:
                 yield one.id, f"{self._keys.key(place)} {self._app.get_key_display(one.with_key(key))}".strip()
 
     async def open(self, view: View | None) -> None:
-        dialog = TasksScreen(view, self.items, self.why_no_actions)
+        dialog = TasksScreen(view, self.items, self._why_no_match)
         await self._app.push_screen(dialog)
         if view is not None and view.snapshot.vm_summary and view.snapshot.vm_summary.managed:
             dialog.run_worker(partial(self._read_vms, dialog))  # type: ignore[arg-type]
@@ -81,22 +87,27 @@ class ClusterTasks:
             self._vms = (await asyncio.to_thread(self._app.cluster.vm_list)).vms
             dialog.show(self._app.follower.current.view)
 
-    def why_no_actions(self, view: View | None) -> str:
+    def _why_no_actions(self, view: View | None) -> str:
         """Return why no change is offered; empty if some may be."""
+        is_unmanaged = view is not None and not (view.snapshot.is_for_corolistener or view.snapshot.has_manager)
         reasons = {
             "this console is read-only": self._read_only,
-            "coroctl only reads this cluster": view is not None and not view.snapshot.is_for_corolistener,
+            "coroctl only reads this cluster": is_unmanaged,
             "leave History to change something": self._screen.IS_PAST,
             "nothing can be changed without quorum": view is None or view.snapshot.quorate is False,
         }
         return next((reason for reason, holds in reasons.items() if holds), "")
+
+    def _why_no_match(self, view: View | None) -> str:
+        is_managed = view is not None and plan.applies(view.snapshot)
+        return self._why_no_actions(view) or ("only suspend and resume work on this cluster" if is_managed else "")
 
     def items(self, view: View | None) -> list[Item]:
         """Return all lines. A task is listed for one subject, if possible the selected one; a search finds the rest."""
         listed: list[Item] = []
         others: list[Item] = []
         for task in TASKS:
-            found = sorted(self._items(task, view), key=lambda one: one.subject != self._selected)
+            found = sorted(self._applicable(task, view), key=lambda one: one.subject != self._selected)
             if view is not None and task.change is ChangeKind.NODE_REMOVE:
                 gone = {label(node) for node in view.snapshot.nodes if offers_removal(view, node)}
                 found.sort(key=lambda item: item.subject not in gone)
@@ -114,10 +125,21 @@ class ClusterTasks:
             *(one._replace(is_listed=False) for one in (*others, *(self._subjects(view) if view else ()))),
         ]
 
+    def _applicable(self, task: Task, view: View | None) -> Iterable[Item]:
+        """Return the task's lines; none for a change that cannot be made here."""
+        if task.change is None:
+            return self._items(task, view)
+        if view is None or self._why_no_actions(view):
+            return ()
+        if not plan.applies(view.snapshot):
+            return self._items(task, view)
+        if task.change not in _ON_MANAGERS:
+            return ()
+        title, words = _ON_MANAGERS[task.change]
+        return self._of_nodes(task._replace(title=title, words=words), view)
+
     def _items(self, task: Task, view: View | None) -> Iterator[Item]:
         app, place = self._app, task.binding.replace("-", "_")
-        if task.change is not None and self.why_no_actions(view):
-            return
         if "{}" in task.title or task.change in (*OF_A_PAUSE, *ON_VMS):
             if view is not None:
                 yield from self._of_vms(task, view) if task.change in ON_VMS else self._of_nodes(task, view)
@@ -167,12 +189,16 @@ class ClusterTasks:
                 yield self._item(task, self._posting(Wanted.of_vm, task.change, vm), vm.name)
 
     def _of_manager(self, view: View) -> Iterator[Item]:
-        """Yield the commands of Pacemaker or Proxmox VE. They are only copied, so also if read-only."""
+        """Yield the commands of Pacemaker or Proxmox VE that no action replaces. They are only copied."""
         snapshot, manager = view.snapshot, view.snapshot.manager
         if manager is None or snapshot.is_for_corolistener:
             return
         emptying = manager_commands.to_empty(snapshot, (node.nodeid for node in snapshot.nodes))
+        acted_on = () if self._why_no_actions(view) else snapshot.nodes
+        replaced = {line for node in acted_on for line in in_place_of_commands(snapshot, node)}
         for subject, command in manager_commands.every(manager):
+            if command.line in replaced:
+                continue
             name = subject if isinstance(subject, str) else named(snapshot, subject)
             words = _OF_MANAGERS.get("empty" if command in emptying else command.label.split()[0], "")
             title = f"{command.label}: empty {{}}" if command in emptying else f"{command.label} {{}}"

@@ -69,7 +69,7 @@ ROUTES = {
         "SettingsScreen": "c home enter",
         "SettingScreen": "c home enter enter",
     },
-    "pacemaker": OF_A_MANAGER,
+    "pacemaker": {**OF_A_MANAGER, "DrainScreen": "s"},
     "proxmox": {name: OF_A_MANAGER[name] for name in ("#nodes", "#resources", "CommandsScreen")},
     "wall": {"WallScreen": "", "AllEvents": "h", "TasksScreen": "question_mark", "ClusterOverview": "enter"},
 }
@@ -150,6 +150,9 @@ class Monkey:
         left_over = set(screen.query(PanePage)) - {screen.pane.page}
         return screen.is_entered == (screen.focused in screen.pane.stops) and not left_over
 
+    def goes_by_real_time(self, sheet):
+        return sheet.title.startswith(("Drill", "Maintenance")) or self.is_at("DrainScreen")
+
     def use_mouse(self, dice):
         """Queue clicks or turns of the wheel, as the terminal's driver does."""
         x = dice.randrange(self.app.size.width)
@@ -217,7 +220,7 @@ class Monkey:
         elif kind > 0.75:
             self.use_mouse(dice)
             await self.press(*dice.choices(keys, k=dice.choice((0, 0, 2))))
-        elif kind < 0.45 and asks and not asks.title.startswith(("Drill", "Maintenance")):  # These go by real time.
+        elif kind < 0.45 and asks and not self.goes_by_real_time(asks):
             self.app.post_message(Paste(asks.entry.wanted or "7"))
             await self.press(*["enter"] * dice.randint(1, 3))
         elif kind < 0.4:

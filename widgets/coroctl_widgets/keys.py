@@ -55,6 +55,13 @@ class Keys(LineWidget):
         self.screen.bindings_updated_signal.subscribe(self, lambda _: self.show_keys())
         self.show_keys()
 
+    def reorder(self, order: Sequence[str]) -> None:
+        """List the bindings with these IDs from now on, in this order."""
+        if order != self._order:
+            self._only = order
+            self._order = order
+            self.show_keys()
+
     def show_keys(self) -> None:
         """Read the bindings again."""
         shown: dict[str, Binding] = {}

@@ -59,7 +59,7 @@ def _words(screen: Overview, view: View, subject: Subject, leads_to: str) -> dic
     if not screen.is_entered:
         words = {"open": "Details"}
     elif leads_to or screen.has_menu:
-        words = {"open": leads_to or ("Commands" if screen.offers_commands else "Actions")}
+        words = {"open": leads_to or ("Commands" if screen.offers_commands and not screen.drains else "Actions")}
     elif isinstance(subject, VmView | UnmanagedVm) and subject.node is not None:
         words = {"open": named(view.snapshot, subject.node)}
     else:

@@ -10,11 +10,12 @@ from textual.containers import VerticalScroll
 
 from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Forecast, Question
+from coroctl.changes import ChangeKind
 from coroctl.model import NodeId, NodeStatus, label
 from coroctl.tui.details.pane import PanePage
 from coroctl.tui.keymap import unbound
 from coroctl.tui.presenters import overview, what_if
-from coroctl.tui.screens.page import hints, key_of
+from coroctl.tui.screens.page import hints, key_of, name_of
 from coroctl_widgets import Heading, LiveTable, Note, Notes, Tone
 
 if TYPE_CHECKING:
@@ -32,6 +33,10 @@ if TYPE_CHECKING:
 
 LISTED: Final = 8
 """The most nodes under "Which node may I switch off now?". Each costs a forecast."""
+_ON_MANAGERS: Final = {
+    ChangeKind.SUSPEND: "Suspend {}: have the cluster manager empty it first",
+    ChangeKind.RESUME: "Resume {}, when the work is done",
+}
 
 
 class Failures(LiveTable):
@@ -150,7 +155,11 @@ class WhatIfPage(PanePage):
     def _ways_to_stop(self) -> Iterator[Note]:
         """Yield the actions that take the node under the cursor out of service gently, each with its key."""
         node = self.chosen()
-        if node is not None and self._owner.offers_commands and (key := key_of(self._owner, "actions")):
+        if node is not None and self._owner.drains and (offered := self._owner.offers()):
+            yield Note(
+                _ON_MANAGERS[offered[0]].format(label(node)), Tone.PRESS, key_of(self._owner, name_of(offered[0]))
+            )
+        elif node is not None and self._owner.offers_commands and (key := key_of(self._owner, "actions")):
             yield Note(f"Commands for {label(node)}, to copy", Tone.PRESS, key)
         is_quorate = self._view.snapshot.quorate
         if not self._owner.acts or not is_quorate or node is None or node.status is not NodeStatus.JOINED:

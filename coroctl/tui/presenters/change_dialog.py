@@ -201,6 +201,12 @@ def drill_dialog(operation: OperationRequest, name: str, steps: Iterable[Step], 
     return ConfirmContent(title_of(operation, name), remarks, dismiss=key, at_end=True)
 
 
+def drain_dialog(operation: OperationRequest, name: str, steps: Iterable[Step]) -> ConfirmContent:
+    """Show what Pacemaker or Proxmox VE has done so far."""
+    remarks = (Remark("In progress. The cluster carries on if you close this or quit.", strong=True), *_steps(steps))
+    return ConfirmContent(title_of(operation, name), remarks, dismiss="Close", at_end=True)
+
+
 def _trials(report: Report) -> Iterator[Remark]:
     if not report.trials:
         return
@@ -244,7 +250,8 @@ def end_note(operation: OperationRequest, name: str, report: Report) -> Note:
 
 def _tone(report: Report) -> Tone:
     if report.done:
-        return Tone.GOOD
+        # Green would invite a shutdown that ok-to-stop has not allowed.
+        return Tone.GOOD if report.ok_to_stop in ("", "yes") else Tone.WARN
     return Tone.WARN if report.verdict in ("ok", "unknown") else Tone.BAD
 
 

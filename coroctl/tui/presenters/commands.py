@@ -1,4 +1,4 @@
-"""Choose what the dialog of a cluster manager's commands shows. Pure."""
+"""Choose what the menu shows on a cluster of Pacemaker or Proxmox VE. Pure."""
 
 from __future__ import annotations
 
@@ -6,16 +6,22 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis import manager_commands, workloads
 from coroctl.model import NodeStatus, label
+from coroctl.tui.offers import in_place_of_commands
 from coroctl_widgets import Cell, Column, Row, Tone
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from coroctl.analysis.manager_commands import Command
+    from coroctl.changes import ChangeKind
     from coroctl.model import Node, NodeId, Snapshot
 
-COLUMNS: Final = (Column("label", "", 15), Column("effect", "", 20, grow=1))
+TO_COPY: Final = "run it on a node; coroctl only copies it"
+TO_PREVIEW: Final = "nothing is changed before you confirm"
 
 
 class Offer(NamedTuple):
-    rows: list[Row]
+    commands: list[Command]
     why_none: str
     node: Node | None = None
     """The online node whose answer of ``ok-to-stop`` belongs beside the commands."""
@@ -26,20 +32,45 @@ def offer(snapshot: Snapshot, nodeid: NodeId | None, resource: str) -> Offer:
     if (manager := snapshot.manager) is None:
         return Offer([], "the cluster manager cannot be read")
     if node := snapshot.node(nodeid):
-        found, state = manager_commands.for_node(manager, node.nodeid), manager.state_of(node.nodeid)
-    elif one := workloads.find(manager, resource):
-        places = one.resource.promoted or one.resource.nodes
+        found = manager_commands.for_node(manager, node.nodeid)
+        state = manager.state_of(node.nodeid)
+    elif workload := workloads.find(manager, resource):
+        places = workload.resource.promoted or workload.resource.nodes
         node = next((node for node in snapshot.nodes if places == (workloads.name_of(manager, node),)), None)
-        found, state = manager_commands.for_resource(manager, resource), one.resource.state * one.is_managed
+        found = manager_commands.for_resource(manager, resource)
+        state = workload.resource.state if workload.is_managed else ""
         if node is not None and state == "running":
             found += manager_commands.to_empty(snapshot, (node.nodeid,))
     else:
         return Offer([], "it is no longer in the configuration")
     return Offer(
-        [Row(command.line, (Cell(command.label), Cell(command.effect, Tone.DIM))) for command in found],
+        found,
         f"no command applies in the state {state}" if state else "no command applies: HA does not manage it",
         node if node and node.status is NodeStatus.JOINED else None,
     )
+
+
+def actions(snapshot: Snapshot, offered: Offer, keys: Mapping[ChangeKind, str]) -> dict[str, ChangeKind]:
+    """Return the actions that replace a command, by its line. `keys` has those that the console allows."""
+    replaced = in_place_of_commands(snapshot, offered.node) if offered.node else {}
+    lines = {command.line for command in offered.commands}
+    return {line: action for line, action in replaced.items() if action in keys and line in lines}
+
+
+def table(
+    offered: Offer, replaced: Mapping[str, ChangeKind], keys: Mapping[ChangeKind, str]
+) -> tuple[tuple[Column, ...], list[Row]]:
+    """The key of a row is its command. Beside an action, the other rows say that they are only copied."""
+    rows = []
+    for command in offered.commands:
+        if action := replaced.get(command.line):
+            cells = (Cell(action.label), Cell(keys[action], Tone.PRESS), Cell(command.effect, Tone.DIM))
+        else:
+            effect = f"copy: {command.effect}" if replaced else command.effect
+            cells = (Cell(command.label), Cell(""), Cell(effect, Tone.DIM))
+        rows.append(Row(command.line, cells))
+    key_width = max((len(keys[action]) for action in replaced.values()), default=0)
+    return (Column("label", "", 15), Column("key", "", key_width), Column("effect", "", 20, grow=1)), rows
 
 
 def question(node: Node) -> str:

@@ -1,4 +1,4 @@
-"""The dialog that offers the commands of Pacemaker or Proxmox VE, to be copied. It runs nothing."""
+"""The menu on a cluster of Pacemaker or Proxmox VE: Suspend or Resume, and the manager's commands to copy."""
 
 from __future__ import annotations
 
@@ -9,35 +9,52 @@ from textual.binding import Binding
 from textual.containers import Vertical
 
 from coroctl.analysis.forecast import ok_to_stop
+from coroctl.model import label
+from coroctl.tui.messages import Wanted
 from coroctl.tui.presenters import commands, what_if
 from coroctl.tui.screens.modal import ModalPage
 from coroctl_widgets import Heading, Keys, LiveTable, Note, Notes, Tone, neutral
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from textual import events
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
+    from coroctl.changes import ChangeKind
+    from coroctl.model import Node
     from coroctl.tui.forecasts import Forecaster
     from coroctl.tui.messages import CommandsWanted
     from coroctl.tui.view import View
 
 AROUND: Final = 9
 """Lines of the frame, the command, the answer's title and the keys, with the empty lines between them."""
+_KEYS: Final = ("open", "copy-command", "copy", "cancel")
 
 
 class Commands(LiveTable):
     """The key of a row is its command."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("enter", "preview", "Preview", key_display="Enter", id="open"),
         Binding("enter,y", "select", "Copy the command", key_display="Enter", id="copy-command"),
     ]
 
+    actions: Mapping[str, ChangeKind] = {}
+    """The rows that open the dialog of an action."""
+
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return bool(self.rows) if action == "select" else super().check_action(action, parameters)
+        if action in ("preview", "select"):
+            return bool(self.rows) and (self.cursor_key in self.actions) == (action == "preview")
+        return super().check_action(action, parameters)
+
+    def action_preview(self) -> None:
+        self.action_select()
 
 
-class CommandsScreen(ModalPage[None]):
-    """Shows the commands for a node or a resource, and whether the node may be stopped."""
+class CommandsScreen(ModalPage[Wanted | None]):
+    """Shows what applies to a node or a resource, and whether the node may be stopped. Returns the chosen action."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,q", "dismiss", "Close", id="cancel")]
 
@@ -46,22 +63,30 @@ class CommandsScreen(ModalPage[None]):
     #line, #frame Keys { margin-top: 1; }
     """
 
-    def __init__(self, view: View, forecaster: Forecaster, wanted: CommandsWanted) -> None:
+    def __init__(
+        self, view: View, forecaster: Forecaster, wanted: CommandsWanted, keys: Mapping[ChangeKind, str]
+    ) -> None:
+        """`keys`: the actions that the console allows, each with its key."""
         super().__init__()
-        self._view, self._forecaster, self._wanted = view, forecaster, wanted
-        self._table = Commands(commands.COLUMNS, id="commands")
+        self._view = view
+        self._forecaster = forecaster
+        self._wanted = wanted
+        self._keys = keys
+        self._node: Node | None = None
+        self._frame = Vertical(id="frame")
+        self._table = Commands((), id="commands")
         self._line = Notes(id="line")
         self._title = Heading("")
         self._answer = Notes(id="answer")
 
     def compose(self) -> ComposeResult:
-        with Vertical(id="frame") as frame:
-            frame.border_title = neutral(f"Commands for {self._wanted.label}").replace("[", "\\[")
-            frame.border_subtitle = "run it on a node; coroctl changes nothing"
-            yield from (self._table, self._line, self._title, self._answer, Keys())
+        title = f"{'Actions' if self._keys else 'Commands'} for {self._wanted.label}"
+        self._frame.border_title = neutral(title).replace("[", "\\[")
+        with self._frame:
+            yield from (self._table, self._line, self._title, self._answer, Keys(order=_KEYS))
 
     def on_mount(self) -> None:
-        self.query_one("#frame").styles.border = ("round", self._table.look.frame)
+        self._frame.styles.border = ("round", self._table.look.frame)
         self.set_focus(self._table)
         self._forecaster.hurry()
         self._show_again()
@@ -81,9 +106,11 @@ class CommandsScreen(ModalPage[None]):
         offer = commands.offer(snapshot, self._wanted.node, self._wanted.resource)
         room = max(self.app.size.height - self._band - AROUND, 4)
         table.set_empty(offer.why_none)
-        table.set_rows(offer.rows)
+        self._node = offer.node
+        table.actions = commands.actions(snapshot, offer, self._keys)
+        table.set_table(*commands.table(offer, table.actions, self._keys))
         table.styles.height = height = min(table.needed, max(room - 2, 3))
-        self._line.show_lines((Note(table.cursor_key, Tone.STRONG),) if table.cursor_key else ())
+        self._show_command(table.cursor_key or "")
         self._answer.styles.max_height = room - height + 1
         self._title.display = self._answer.display = offer.node is not None
         questions = [ok_to_stop.question((offer.node.nodeid,))] if offer.node else []
@@ -92,7 +119,34 @@ class CommandsScreen(ModalPage[None]):
             self._title.show(commands.question(offer.node), Note(self._forecaster.age(questions), Tone.DIM))
             self._answer.value = what_if.may_stop(snapshot, answers.get(questions[0]))
 
+    def _show_command(self, line: str) -> None:
+        is_action = line in self._table.actions
+        subtitle = commands.TO_PREVIEW if is_action else commands.TO_COPY
+        if self._frame.border_subtitle != subtitle:
+            self._frame.border_subtitle = subtitle
+            self.refresh_bindings()
+        note = Note(line, Tone.DIM, "by hand") if is_action else Note(line, Tone.STRONG)
+        self._line.show_lines((note,) if line else ())
+
+    def shown_text(self) -> str:
+        """An account that may not run the action can still copy its command."""
+        return self._table.cursor_key or super().shown_text()
+
+    def on_key(self, event: events.Key) -> None:
+        """Choose an action by its key. The table takes every key that filters it before."""
+        for action in self._table.actions.values():
+            if self._keys[action] == event.character:
+                event.stop()
+                self._choose(action)
+
     @on(LiveTable.RowSelected)
-    def copy(self, message: LiveTable.RowSelected) -> None:
-        self.dismiss()
-        self.app.copy_to_clipboard(message.key)
+    def choose(self, message: LiveTable.RowSelected) -> None:
+        if action := self._table.actions.get(message.key):
+            self._choose(action)
+        else:
+            self.dismiss()
+            self.app.copy_to_clipboard(message.key)
+
+    def _choose(self, action: ChangeKind) -> None:
+        assert self._node is not None
+        self.dismiss(Wanted(action, self._node.nodeid, label(self._node), None))

@@ -35,6 +35,8 @@ UNMANAGED_S = 15.0
 """The same for the unmanaged VMs, for which every host is asked."""
 HOST_S = 2.0
 """Seconds between two reads of a host, while the user is in its node's details."""
+DRAINING_FOOTER = ("tick", "suspend", "resume", "actions", "next-part", "ssh")
+"""It omits Maintenance: that does the same as Suspend there, and Pacemaker has the word for something else."""
 
 
 def _vm_position(view: View) -> object:
@@ -100,6 +102,7 @@ class Overview(PanelScreen):
             view = view._replace(age=max(view.age, before.age))
         self._aged = view
         self._view = view
+        self.footer.reorder(DRAINING_FOOTER if self.drains else self.FOOTER)
         self.board.show(view)
         if self._selected is not None and not self._selected.needed and not self.is_entered:
             self.select(self.board.nodes)

@@ -14,7 +14,7 @@ from coroctl.changes import IN_CONSOLE, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import label
 from coroctl.tui.messages import CommandsWanted, ShellWanted, Wanted
-from coroctl.tui.offers import offers
+from coroctl.tui.offers import manager_actions, offers
 from coroctl.tui.presenters.band import headline
 from coroctl.tui.screens.copying import CopyingScreen
 from coroctl.tui.terminal.compositor import LineCompositor
@@ -265,8 +265,7 @@ class Page(CopyingScreen[None]):
     @property
     def offers_commands(self) -> bool:
         """Whether the menu has the cluster manager's commands. They are only copied, so also if read-only."""
-        snapshot = self._view.snapshot if self._view and self.HAS_COMMANDS else None
-        return snapshot is not None and snapshot.has_manager and not snapshot.is_for_corolistener
+        return self.HAS_COMMANDS and self._view is not None and bool(manager_actions(self._view.snapshot))
 
     def commands_wanted(self) -> CommandsWanted | None:
         """Return the request for the commands for what is selected, or None if nothing is."""
@@ -328,14 +327,26 @@ class ActingScreen(Page):
 
     @property
     def acts(self) -> bool:
-        """Whether the screen offers actions. It is corolistener that carries them out."""
+        """Whether the screen offers the actions that corolistener carries out."""
         return self._actions and (self._view is None or self._view.snapshot.is_for_corolistener)
+
+    @property
+    def drains(self) -> bool:
+        """Whether the screen offers to drain and resume the nodes of Pacemaker or Proxmox VE."""
+        return self._actions and self._view is not None and bool(manager_actions(self._view.snapshot))
+
+    def allows(self, action: ChangeKind) -> bool:
+        if self._view is not None and self.drains:
+            return action in manager_actions(self._view.snapshot)
+        return self.acts
 
     @abstractmethod
     def wanted(self, action: ChangeKind | None) -> Wanted | None:
         """Return the request for an action (None: the menu) on what is selected, or None if nothing is."""
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        if action == "act":
+            return self.allows(ChangeKind(str(parameters[0])))
         return (self._actions if action == "shell" else self.acts) or super().check_action(action, parameters)
 
     def action_act(self, value: str) -> None:
