@@ -83,7 +83,9 @@ async def test_commands_are_copied_and_follow_the_cluster(monkeypatch):
         feed.say(snapshot._replace(manager=snapshot.manager._replace(nodes=(ManagedNode(ONE, "n1.lan", "standby"),))))
         await shows(pilot, "End standby")
         await pilot.press("enter")
-        assert pilot.app.clipboard == "pcs node unstandby n1.lan"
+        assert pilot.app.clipboard == (
+            "pcs node unstandby n1.lan && crm_attribute --node n1.lan --name standby --delete --lifetime reboot"
+        )
         await pilot.press("tab", "down", "m", "enter")
         assert pilot.app.clipboard == "pcs resource clear db-clone"
 
