@@ -33,21 +33,38 @@ def proxmox(name: str) -> Lab:
     return lab
 
 
-def pacemaker(name: str) -> Lab:
-    """Return a cluster that `pcs cluster setup` has made. One node is in standby, and a resource has failed."""
-    lab = _lab(Wanted(name, conf=FOLDER / "pcs.conf", pacemaker=True))
+def _pacemaker_with(wanted: Wanted, *commands: str) -> Lab:
+    """Return a cluster that `pcs cluster setup` has made, with a promotable clone, a group, and what pcs adds."""
+    lab = _lab(wanted)
     _await(lab, "node1", "partition with quorum", "crm_mon", "-1")
-    lab.run("node1", "pcs", "property", "set", "stonith-enabled=false")
     for words in (
+        "property set stonith-enabled=false",
         "resource create db ocf:pacemaker:Stateful promotable",
         "resource create files ocf:pacemaker:Dummy --group site",
         "resource create web ocf:pacemaker:Dummy op monitor interval=2s --group site",
-        "resource create mail ocf:pacemaker:Dummy",
-        "resource create reports ocf:pacemaker:Dummy --disabled",
+        *commands,
         "constraint location site prefers node1=100",
     ):
         lab.run("node1", "pcs", *words.split(), timeout_s=60)
     lab.run("node1", "crm_resource", "--wait", timeout_s=60)
+    return lab
+
+
+def healthy_pacemaker(name: str) -> Lab:
+    """Return a cluster with sshd, whose group and promoted instance prefer node1."""
+    return _pacemaker_with(
+        Wanted(name, conf=FOLDER / "pcs.conf", pacemaker=True, ssh=True),
+        "constraint location db-clone rule role=Promoted score=100 #uname eq node1",
+    )
+
+
+def pacemaker(name: str) -> Lab:
+    """Return a cluster in which one node is in standby, and a resource has failed."""
+    lab = _pacemaker_with(
+        Wanted(name, conf=FOLDER / "pcs.conf", pacemaker=True),
+        "resource create mail ocf:pacemaker:Dummy",
+        "resource create reports ocf:pacemaker:Dummy --disabled",
+    )
     where = next(one for one in lab.names if lab.ask(one, "test", "-e", "/run/Dummy-web.state").returncode == 0)
     lab.run(where, "rm", "/run/Dummy-web.state")
     _await(lab, "node1", "Failed Resource", "crm_mon", "-1")
