@@ -318,7 +318,7 @@ complete -c coroctl -n '_shtab_coroctl_using lab up' -l networks -xka "1 2" -d n
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l extra-ips -x -d 'further virtual IPs, such as ipv4,ipv6@eth1'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l conf -xka "(__fish_complete_path (commandline -ct))" -d 'use this corosync.conf, with the lab'"'"'s addresses'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l corolistener -d 'run corolistener on every node'
-complete -c coroctl -n '_shtab_coroctl_using lab up' -l service -xka "page mariadb mysql postgresql container haproxy patroni postgresql-replicated" -d 'the service of --corolistener (default: page): a database on a shared disk, with --fencing agent, or a recipe'
+complete -c coroctl -n '_shtab_coroctl_using lab up' -l service -xka "page mariadb mysql postgresql container haproxy patroni postgresql-replicated" -d 'for --corolistener (default: page): a database on a shared disk, with --fencing agent, or a recipe'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l pacemaker -d 'run Pacemaker on every node; it has a DC after 20 s'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l lease -x -d 'lease_ms of corolistener (default: as init chooses it)'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l heartbeat -x -d 'heartbeat_ms of corolistener (default: its own)'
