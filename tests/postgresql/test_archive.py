@@ -217,6 +217,8 @@ def test_a_gap_is_an_alarm_on_every_later_master_until_it_is_confirmed(nodes):
 def test_a_master_that_has_not_archived_leaves_a_gap_and_a_later_gap_replaces_it(nodes):
     old, new, _ = nodes
     new.configure("archive_mode = off")
+    new.start("standby")
+    new.wait_following(old, 1)
     hand_over(old, new, 2)
     new.configure("archive_mode = on")
     archive_with(new, "false")

@@ -186,7 +186,9 @@ def test_debians_environment_is_read_as_pg_ctlcluster_reads_it(instance):
 
 
 def test_every_kind_has_an_alarm():
-    assert {f"database.{kind}" for kind in (*Kind, "lone-commits")} == {row.key for row in database.ROWS}
+    assert {f"database.{kind}" for kind in (*Kind, "lone-commits", "upgrade-pending", "upgrade-stalled")} == {
+        row.key for row in database.ROWS
+    }
 
 
 def test_a_difference_must_last_and_a_name_cannot_forge_a_line(instance, monkeypatch):

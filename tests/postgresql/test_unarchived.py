@@ -201,14 +201,17 @@ def test_wal_that_does_not_fit_is_neither_copied_nor_deleted(nodes):
 @slow
 def test_wal_beyond_the_fork_is_not_set_aside_even_if_the_master_has_no_record(nodes):
     old, new, _ = nodes
+    new.configure("archive_mode = off")
+    new.start("standby")
+    new.wait_following(old, 1)
     archive_with(old, "false")
     write_segments(old, 2)
     old.insert(3)
     new.position(2)
     write_segments(old, 0, 0, acknowledged=False)
     old.crash()
-    new.configure("archive_mode = off")
     new.promote(2)
+    assert archive_record.read(new.instance) is None
     old.wait_following(new, 2)
     old.must_have(1, 2, 3)
     assert unarchived.names(old.instance) == []
@@ -218,6 +221,8 @@ def test_wal_beyond_the_fork_is_not_set_aside_even_if_the_master_has_no_record(n
 def test_a_former_master_that_takes_over_again_does_not_take_what_it_has_set_aside_for_archived(nodes):
     master, standby, _ = nodes
     first = min(exceed_the_limit(master, standby))
+    begin = wal.segment_begin(first, (master.instance.wal / first).stat().st_size)
+    until(lambda: archive_record.read(master.instance).wal_until == begin, WAIT_S, "the record", every_s=0.1)
     master.crash()
     as_user("mkdir", unarchived.folder(master.instance))
     (master.instance.wal / first).rename(unarchived.folder(master.instance) / first)

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from coroctl.recipes.postgresql import report, server, timelines, upgrade
+from coroctl.recipes.postgresql import server, timelines, upgrade
 from coroctl.recipes.postgresql.instance import PostgresError
 from tests.postgresql import nodes as harness
 
@@ -50,9 +50,12 @@ def test_an_old_server_is_reported_promoted_and_restarted_without_a_replay(progr
     replace(programs / "postgres")
     (programs.parent / "lib/plpgsql.so").write_text("a library that the running servers cannot load")
     assert all(FINDING in status(node) for node in fresh)
-    report.note(standby.instance, report.Note(report.Doing.REBUILDING, "copying"))
+    note = standby.instance.runtime / "note"
+    following = note.read_text()
+    note.write_text("rebuilding a copy")
+    assert standby.ask("status") == (3, "a copy")
     assert FINDING not in status(standby)
-    report.note(standby.instance, report.Note())
+    note.write_text(following)
 
     standby.configure("shared_preload_libraries = absent")
     code, line = standby.ask("prepare-restart")
