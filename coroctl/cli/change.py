@@ -32,6 +32,10 @@ if TYPE_CHECKING:
 EXIT_OK = 0
 EXIT_FAILED = 1
 EXIT_CODES = "Exit codes: 0 done, 4 refused (nothing is changed), 5 unknown (check before you retry), 1 failed"
+_ON_MANAGERS = (
+    "On Pacemaker and Proxmox VE without corolistener, it instead begins or ends the node's standby or HA maintenance "
+    "mode, which moves its resources, and requires root: see coroctl help pacemaker, or coroctl help proxmox."
+)
 _EXITS = {"ok": EXIT_OK, "refused": EXIT_REFUSED, "withdrawn": EXIT_REFUSED, "failed": EXIT_FAILED}
 _MAY_COME_BACK = "unreachable"
 """This check of accept-data-loss is shown even if it passes, because it says how to avoid the loss."""
@@ -56,6 +60,8 @@ def configure_options(parser: argparse.ArgumentParser, action: ChangeKind) -> No
     parser.set_defaults(asks_for=action)
     who = "root" if action in OF_SETTINGS else f"root or the group {GROUPS[CONTROL]}"
     parser.epilog = f"This command {action.risk.value}. Requires {who}. {EXIT_CODES}."
+    if action in (ChangeKind.SUSPEND, ChangeKind.RESUME, ChangeKind.MAINTENANCE):
+        parser.epilog += f" {_ON_MANAGERS}"
 
 
 def perform(
