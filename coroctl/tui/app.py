@@ -244,8 +244,12 @@ class ClusterApp(TerminalApp):
             return
         allowed = filter(self._overview.allows, IN_CONSOLE)
         keys = {action: key_of(self.screen, name_of(action)) for action in allowed}
-        dialog = CommandsScreen(self._current.view, self._overview.forecaster, message, keys)
-        self.push_screen(dialog, lambda wanted: None if wanted is None else self.post_message(wanted))
+
+        def choose(wanted: Wanted | None) -> None:
+            if wanted is not None:
+                self.post_message(wanted)
+
+        self.push_screen(CommandsScreen(self._current.view, self._overview.forecaster, message, keys), choose)
 
     @on(ShellWanted)
     def open_shell(self, message: ShellWanted) -> None:
