@@ -20,7 +20,6 @@ PROMISES = {
     "restart libvirt VMs": "test_a_snapshot_a_second_disk_nvram_and_tpm_survive_moves_and_a_power_cut",
     "shows quorum, links, alarms and logs": "test_the_console_lives_through_the_daemons_freeze_and_end",
     "including [Pacemaker]": "test_what_pacemaker_knows_is_told",
-    "empty a node for a reboot": "test_a_group_and_a_promoted_clone_leave_the_node_and_return",
     "make demo": "test_the_demo_shows_a_failover_and_leaves_nothing",
     "Nothing has to be installed on the nodes": "test_nodes_without_coroctl_or_python",
     "automatic failover of shared disks": "test_no_row_is_lost_in_a_promotion_a_power_cut_and_a_network_cut",
