@@ -92,7 +92,7 @@ def to_drain(manager: Manager, name: str, *, ends: bool = False) -> list[tuple[s
 
 def for_node(manager: Manager, node: NodeId) -> list[Command]:
     """Return the commands that change a node's state, and those for the failures and bans on it."""
-    here = next((one.name for one in manager.nodes if one.node == node), "")
+    here = manager.name_of(node)
     return [
         *(_command(manager, verb, name) for verb, name in _node_verbs(manager, node)),
         *(_cleanup(manager, one) for one in manager.resources if here in dict(one.fail_counts)),

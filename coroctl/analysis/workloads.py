@@ -157,7 +157,7 @@ def counts(manager: Manager, nodes: Iterable[Node]) -> dict[NodeId, int]:
 
 def name_of(manager: Manager, node: Node) -> str:
     """Return the name by which the cluster manager knows a node."""
-    return next((one.name for one in manager.nodes if one.node == node.nodeid), node.name)
+    return manager.name_of(node.nodeid) or node.name
 
 
 def with_labels(manager: Manager | None, fields: Mapping[str, Any]) -> dict[str, Any]:

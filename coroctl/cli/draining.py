@@ -59,9 +59,10 @@ def show(cluster: ClusterAccess, snapshot: Snapshot, *, as_json: bool) -> int:
             continue
         here = plan.active_on(manager, node.nodeid)
         answer = ok_to_stop.answer(snapshot, cluster.forecast(snapshot, [ok_to_stop.question([node.nodeid])])[0])
-        may_stop = answer.verdict is ok_to_stop.Verdict.YES
+        is_yes = answer.verdict is ok_to_stop.Verdict.YES
+        objection = plan.standby_votes(snapshot, node.nodeid) if is_yes else ok_to_stop.summary(answer, snapshot)
         content = f"still has {listed(labels(manager, here))}" if here else "empty"
-        verdict = "may be switched off" if may_stop else f"do NOT switch it off: {ok_to_stop.summary(answer, snapshot)}"
+        verdict = f"do NOT switch it off: {objection}" if objection else "may be switched off"
         lines.append(plain(f"{label(node)}: {plan.drained_state(manager)}, {content}; {verdict}"))
         rows.append(
             {
@@ -72,7 +73,7 @@ def show(cluster: ClusterAccess, snapshot: Snapshot, *, as_json: bool) -> int:
                 "reason": "",
                 "vms_here": here,
                 "vms_to_return": [guest.name for guest in manager.resources if guest.home == node.name],
-                "may_be_switched_off": may_stop,
+                "may_be_switched_off": not objection,
             }
         )
     none = f"no node is {plan.drained_state(manager)}"

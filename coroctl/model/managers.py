@@ -241,6 +241,10 @@ class Manager(NamedTuple):
         """Return the node's state; empty if the cluster manager does not tell it."""
         return next((one.state for one in self.nodes if one.node == nodeid), "")
 
+    def name_of(self, nodeid: NodeId) -> str:
+        """Return the name by which the cluster manager knows the node; empty if it does not."""
+        return next((node.name for node in self.nodes if node.node == nodeid), "")
+
     def fitness_of(self, name: str) -> Fitness:
         return next((one for one in self.fitness if one.name == name), Fitness(name))
 

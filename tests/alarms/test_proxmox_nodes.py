@@ -91,6 +91,29 @@ def test_a_node_has_some_time_after_it_has_joined(tmp_path, scene, ring, age_s, 
     assert checked(cluster_with(Recording(scene).manager(tmp_path)))[0] == code
 
 
+@pytest.mark.parametrize(("age_s", "code"), [(4, OK), (25, CRITICAL)])
+def test_pmxcfs_has_some_time_for_a_restart(tmp_path, age_s, code):
+    recording = Recording("pmxcfs-stopped-on-node3")
+    recording.agent("node3", age_s=age_s)
+    assert checked(cluster_with(recording.manager(tmp_path)))[0] == code
+
+
+@pytest.mark.parametrize(("joined_s", "state"), [(20, "idle"), (90, "silent")])
+def test_a_node_without_guests_has_some_time_to_start_its_agent(tmp_path, joined_s, state):
+    recording = Recording("ha-healthy")
+    recording.agent("node3", age_s=900)
+    with recording.editing("ha/manager_status") as status:
+        status["service_status"]["ct:102"]["node"] = "node1"
+    store_ring(tmp_path, 10, joined_s)
+    assert recording.manager(tmp_path).state_of(3) == state
+
+
+def test_a_maintenance_leads_to_the_action_that_ends_it(tmp_path):
+    snapshot = cluster_with(Recording("ha-maintenance-on-node3").manager(tmp_path))
+    [alarm] = [alarm for alarm in alarms(snapshot, NOW) if alarm.code == "proxmox.maintenance"]
+    assert (alarm.action, alarm.todo) == ("resume", "when its maintenance is over: coroctl resume node3")
+
+
 @pytest.fixture
 def local_mode(tmp_path):
     recording = Recording("local-mode-on-node3", "node3")

@@ -100,8 +100,8 @@ def test_attributes_are_shown_where_they_decide(tmp_path):
     [
         ("options-cluster_property_set", "maintenance-mode", "true", "Pacemaker is in maintenance mode", "mode=false"),
         ("n1-instance_attributes", "maintenance", "true", "n1 is in maintenance", "unmaintenance n1"),
-        ("n2-instance_attributes", "standby", "on", "n2 is in standby", "unstandby n2"),
-        ("n3-instance_attributes", "standby", "on", "n3 is in standby", "unstandby n3"),
+        ("n2-instance_attributes", "standby", "on", "n2 is in standby", "coroctl resume n2"),
+        ("n3-instance_attributes", "standby", "on", "n3 is in standby", "coroctl resume n3"),
         ("web-meta_attributes", "maintenance", "true", "web is in maintenance", "meta web maintenance=false"),
         ("web-meta_attributes", "is-managed", "false", "Pacemaker does not manage web", "manage web"),
     ],

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 _HAS_FAILED = ("promotion-failed", "has-failed")
 _BETWEEN_WAITS = (*ELECTION_STEPS, "manager.fails-everywhere", "manager.failed/vacant")
 """These alarms replace that of a wait for data while the lease moves to the failed node and back."""
+_DRAINED = ("pacemaker.standby", "proxmox.maintenance")
+"""Their own advice is for a remote node, and for a cluster on which ``resume`` goes to corolistener."""
 
 
 class Advice(NamedTuple):
@@ -42,6 +44,8 @@ def is_proxmox(snapshot: Snapshot) -> bool:
 def advised(row: AlarmRow, fields: Mapping[str, Any], snapshot: Snapshot, names: Names) -> Advice:
     """Return the advice that fits the present state."""
     usual = fill(row.advice, fields, names)
+    if row.key in _DRAINED and fields.get("node") is not None and not snapshot.is_for_corolistener:
+        return Advice(fill(instead.RESUME, fields, names), "resume", instead.RESUME)
     template = ""
     more: dict[str, Any] = {}
     if row.key in _BETWEEN_WAITS and (failed := _failed_with_unsent_commits(snapshot)):

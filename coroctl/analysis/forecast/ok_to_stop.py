@@ -135,13 +135,20 @@ def quorum_obstacles(snapshot: Snapshot, asked: Question, effects: tuple[Note, .
         yield from (note for note in effects if note.code in _COSTS_QUORUM)
         if offline := [node.nodeid for node in snapshot.nodes if node.status is not NodeStatus.JOINED]:
             yield Note("votes-missing", {"nodes": offline})
-    elif resting := [node for node in _in_maintenance(snapshot) if node not in asked.gone]:
-        # Somebody may have been told that those can be switched off.
-        together = votes_after(snapshot, question((*asked.gone, *resting)))
-        if (together is None or not together.quorate) and any(node.nodeid in asked.gone for node in _online(snapshot)):
-            paused = {one.nodeid for one in snapshot.nodes if one.role is Role.SUSPENDED and not one.maintenance}
-            states = sorted({"suspended" if node in paused else "in maintenance" for node in resting})
-            yield Note("other-maintenance", {"nodes": resting, "state": " or ".join(states)})
+    elif resting := needed_for_quorum(snapshot, asked, _in_maintenance(snapshot)):
+        paused = {one.nodeid for one in snapshot.nodes if one.role is Role.SUSPENDED and not one.maintenance}
+        states = sorted({"suspended" if node in paused else "in maintenance" for node in resting})
+        yield Note("other-maintenance", {"nodes": resting, "state": " or ".join(states)})
+
+
+def needed_for_quorum(snapshot: Snapshot, asked: Question, resting: Iterable[NodeId]) -> list[NodeId]:
+    """Return the other `resting` nodes if quorum would depend on them. Somebody may be about to switch them off."""
+    online = {node.nodeid for node in _online(snapshot)}
+    others = [node for node in resting if node in online - asked.gone]
+    if not others or online.isdisjoint(asked.gone):
+        return []
+    together = votes_after(snapshot, question((*asked.gone, *others)))
+    return others if together is None or not together.quorate else []
 
 
 def _in_maintenance(snapshot: Snapshot) -> list[NodeId]:

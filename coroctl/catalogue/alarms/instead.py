@@ -20,6 +20,7 @@ ON_PROXMOX: Final = {
 }
 """By command. Proxmox VE owns corosync.conf, so none of them may change it."""
 
+RESUME: Final = "when its maintenance is over: coroctl resume {node:node word}"
 NO_HOLDER: Final = "bring a majority of the nodes online, with corolistener running; until then, no node can be added"
 NOT_BACK: Final = (
     "when the work is done, start {node:node} and its corolistener, then run coroctl maintenance {node:node word} --end"

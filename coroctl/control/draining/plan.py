@@ -78,14 +78,9 @@ def drained_state(manager: Manager) -> str:
     return "in standby" if manager.name == "Pacemaker" else "in maintenance mode"
 
 
-def name_of(manager: Manager, node: NodeId) -> str:
-    """Return the name by which the manager knows the node; empty if it does not."""
-    return next((managed.name for managed in manager.nodes if managed.node == node), "")
-
-
 def active_on(manager: Manager, node: NodeId) -> list[str]:
     """Return the resources and guests that are, or may be, active on the node."""
-    name = name_of(manager, node)
+    name = manager.name_of(node)
     return [load.resource.name for load in workloads(manager) if name in load.resource.nodes and not load.is_off]
 
 
@@ -96,14 +91,32 @@ def obstacle(snapshot: Snapshot, node: NodeId, action: ChangeKind) -> str:
     name = named(snapshot, node)
     if manager is None or not (state := manager.state_of(node)):
         return f"the cluster manager reports nothing about {name}"
-    if member is None or member.status is not NodeStatus.JOINED or state == "offline":
+    if member is None or member.status is not NodeStatus.JOINED:
         return f"{name} is offline{'' if action in DRAINS else '; resume it when it is back'}"
+    if manager.name_of(node) in dict(manager.absent):
+        return f"{name} takes no part in /etc/pve; if it has just started, try again in a minute"
+    if state in ("offline", "pending"):
+        return f"corosync runs on {name}, but {manager.name} has not joined there; if it is starting, try again"
     if is_drained(manager, node) or is_in_service(manager, node):
         return ""
     if state == "maintenance":
         command = for_node(manager, node)[0].line
         return f"{name} is in Pacemaker's node maintenance, which is no standby and moves nothing; to end it: {command}"
     return f"{manager.name} reports {name} as {state}; see coroctl status"
+
+
+def standby_votes(snapshot: Snapshot, node: NodeId) -> str:
+    """Return a warning if quorum without the node depends on others that are in standby; otherwise empty.
+
+    ``ok-to-stop`` allows that, for a node that is kept just for its vote. But a maintenance leaves a standby, too.
+    """
+    in_standby = (
+        [other.node for other in snapshot.manager.nodes if other.state == "standby"] if snapshot.manager else []
+    )
+    needed = ok_to_stop.needed_for_quorum(snapshot, ok_to_stop.question([node]), in_standby)
+    return (
+        ok_to_stop.text(Note("other-maintenance", {"nodes": needed, "state": "in standby"}), snapshot) if needed else ""
+    )
 
 
 def refusal(snapshot: Snapshot, operation: OperationRequest) -> Plan | None:
@@ -135,7 +148,7 @@ def planned(snapshot: Snapshot, operation: OperationRequest, forecast: Forecast)
         checks.append(_stop_check(snapshot, operation, [move.name for move in staying]))
     if operation.reason:
         checks.append(Check(REASON, Verdict.WARN, f"{manager.name} does not record a reason"))
-    commands = tuple(to_drain(manager, name_of(manager, operation.node), ends=not drains))
+    commands = tuple(to_drain(manager, manager.name_of(operation.node), ends=not drains))
     effects = (
         *(Effect("command", shlex.join(words)) for words in commands),
         *_effects(snapshot, forecast),
@@ -192,7 +205,8 @@ def _stop_check(snapshot: Snapshot, operation: OperationRequest, staying: list[s
     """A maintenance prepares a shutdown, so it does not begin if the votes forbid that. Guests can be stopped later."""
     name = named(snapshot, operation.node)
     obstacles = ok_to_stop.quorum_obstacles(snapshot, ok_to_stop.question([operation.node]))
-    if why := "; ".join(ok_to_stop.text(note, snapshot) for note in obstacles):
+    why = "; ".join(ok_to_stop.text(note, snapshot) for note in obstacles) or standby_votes(snapshot, operation.node)
+    if why:
         verdict = Verdict.FAIL if operation.action is ChangeKind.MAINTENANCE else Verdict.WARN
         return Check(OK_TO_STOP, verdict, f"{name} must not be switched off afterwards: {why}")
     if staying:
@@ -202,16 +216,14 @@ def _stop_check(snapshot: Snapshot, operation: OperationRequest, staying: list[s
 
 
 def _nothing(snapshot: Snapshot, manager: Manager, operation: OperationRequest) -> str:
-    """A maintenance always goes on, because its success tells a script that the node may be switched off."""
-    node = operation.node
-    if any(resource.is_under_way for resource in manager.resources):
+    """A drain always goes on, to give the answer of ``ok-to-stop``.
+
+    So does a resume on Proxmox VE, whose queue may hold a request that the node's state does not show yet.
+    """
+    is_at_rest = not any(resource.is_under_way for resource in manager.resources)
+    if operation.action in DRAINS or manager.name != "Pacemaker" or not is_at_rest:
         return ""
-    # HA may have a request in its queue that the node's state does not show yet. Only `disable` cancels that.
-    if operation.action not in DRAINS and manager.name == "Pacemaker" and is_in_service(manager, node):
-        return f"{named(snapshot, node)} is not {drained_state(manager)}"
-    if operation.action is ChangeKind.SUSPEND and is_drained(manager, node) and not active_on(manager, node):
-        return f"{named(snapshot, node)} is already {drained_state(manager)}, and empty"
-    return ""
+    return f"{named(snapshot, operation.node)} is not in standby" if is_in_service(manager, operation.node) else ""
 
 
 def _effects(snapshot: Snapshot, forecast: Forecast) -> Iterator[Effect]:

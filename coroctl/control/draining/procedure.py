@@ -187,15 +187,16 @@ class Draining:
         state = (
             f"{name} is {plan.drained_state(manager)}, and {f'still has {listed(remaining)}' if remaining else 'empty'}"
         )
-        verdict = "ok"
-        if answer.verdict is ok_to_stop.Verdict.YES:
-            advice = f"ok-to-stop: yes, {name} may be stopped"
+        is_yes = answer.verdict is ok_to_stop.Verdict.YES
+        caution = plan.standby_votes(snapshot, operation.node)
+        if is_yes:
+            advice = f"ok-to-stop: yes, but {caution}" if caution else f"ok-to-stop: yes, {name} may be stopped"
             advice += "".join(f"; first {ok_to_stop.text(step, snapshot)}" for step in answer.advice)
         else:
             advice = f"ok-to-stop: {answer.verdict.value}, do NOT stop {name}: {ok_to_stop.summary(answer, snapshot)}"
-            # A script switches the node off after a maintenance that has succeeded.
-            if operation.action is ChangeKind.MAINTENANCE and plan.OK_TO_STOP not in operation.force:
-                verdict = "failed"
+        # A script switches the node off after a maintenance that has succeeded.
+        must_be_safe = operation.action is ChangeKind.MAINTENANCE and plan.OK_TO_STOP not in operation.force
+        verdict = "failed" if must_be_safe and (caution or not is_yes) else "ok"
         return Report(verdict, state, "", (), 0.0, about_master=False, advice=advice, ok_to_stop=answer.verdict.value)
 
     def _line(self, operation: OperationRequest, preflight: PreflightResult) -> str:

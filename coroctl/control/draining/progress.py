@@ -20,18 +20,18 @@ _NEEDS_A_PERSON: Final = ("failure", "error")
 class Progress:
     def __init__(self, before: Manager, operation: OperationRequest, planned: plan.Plan) -> None:
         self._node = operation.node
-        self._name = plan.name_of(before, operation.node)
+        self._name = before.name_of(operation.node)
         self._drains = operation.action in plan.DRAINS
         self._staying = planned.staying
         # It is usual that a fence device can run on one node only.
         services = [resource for resource in before.resources if resource.kind != "fence-device"]
-        sound = {resource.name for resource in services if not resource.is_broken}
-        moving = {resource.name for resource in services if resource.is_under_way or self._name in resource.nodes}
-        excused = planned.stopping | planned.staying
-        self._awaited = (moving | planned.affected) & {resource.name for resource in services} - excused
-        """These must come to run."""
-        self._watched = (sound - excused) | self._awaited
-        """None of these may be broken at the end: a constraint can pull in what the forecast has not named."""
+        needed = {
+            resource.name
+            for resource in services
+            if not resource.is_broken or self._name in resource.nodes or resource.name in planned.affected
+        }
+        self._awaited = needed - planned.stopping - planned.staying
+        """These must run at the end, also those that the forecast has not named: a constraint can pull them in."""
         self._told = self._states(before)
 
     def news(self, manager: Manager) -> list[str]:
@@ -60,7 +60,6 @@ class Progress:
             for resource in manager.resources
             if (self._drains and self._name in resource.nodes and resource.name not in self._staying)
             or (resource.name in self._awaited and resource.state not in _SETTLED)
-            or (resource.name in self._watched and resource.is_broken)
         ]
 
     def _states(self, manager: Manager) -> dict[str, str]:

@@ -34,6 +34,8 @@ LATE: Final = {"corosync": 4, "stream": 6, "status": 10, "pacemaker": 8, "proxmo
 """After so many beats without a report, its tools hang."""
 FIRST: Final = 3
 """How many beats the first snapshot waits for the reports of the tools."""
+FIRST_OF_PROXMOX: Final = 5
+"""The same for /etc/pve, whose readers take turns, and whose silence is a critical alarm."""
 _OWN: Final = ("status", "stream")
 """The reports of the node's coroctl. `status` is what an earlier release prints, and replaces a stream that ends."""
 _MANAGERS: Final = ("pacemaker", "proxmox")
@@ -92,6 +94,8 @@ class Reports:
             return ("files" in self._latest and bool(self._first_of(_OWN))) or self.beats >= LATE["status"]
         if "proxmox" in self._latest and not self._latest.keys() >= {*proxmox_reports.NAMES}:
             return self.beats >= FIRST
+        if self._is_proxmox and "proxmox" not in self._latest:
+            return self.beats >= FIRST_OF_PROXMOX
         has_manager = self._is_unmanaged or bool(self._first_of(_MANAGERS))
         return (has_manager and {"corosync", "figures", "files"} <= self._latest.keys()) or self.beats >= FIRST
 

@@ -81,6 +81,15 @@ def test_the_last_node_is_refused_and_resuming_starts_what_is_stopped(pacemaker)
     assert "starts: web is started on n2" in pacemaker.effects(RESUME, 2)
 
 
+def test_a_second_maintenance_that_would_cost_quorum_is_refused(pacemaker):
+    pacemaker.standby("n2")
+    assert "n2 is in standby, and quorum would depend" in pacemaker.failures(ChangeKind.MAINTENANCE, 3)["ok-to-stop"]
+    pacemaker.later[5] = pacemaker.settle
+    report = pacemaker.carry_out(ChangeKind.MAINTENANCE, 3, "ok-to-stop")
+    assert report.done
+    assert "yes, but n2 is in standby" in report.sentence
+
+
 def test_maintenance_mode_is_refused(tmp_path):
     cib = Cib(tmp_path, SITE, ON_N1)
     cib.run("crm_attribute", "--name", "maintenance-mode", "--update", "true")

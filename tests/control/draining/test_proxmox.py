@@ -166,11 +166,20 @@ def test_a_change_since_the_preflight_is_a_refusal(healthy):
     assert (report.verdict, report.why, healthy.ran) == ("refused", "the cluster has changed since the preflight", [])
 
 
-def test_only_a_suspension_can_have_nothing_to_do(tmp_path):
+def test_a_repeated_request_gets_an_answer(tmp_path):
     proxmox = Proxmox(tmp_path, scene("ha-maintenance-on-node3"))
-    assert proxmox.preflight(SUSPEND, 3).nothing == "node3 is already in maintenance mode, and empty"
+    assert not proxmox.preflight(SUSPEND, 3).nothing
+    assert proxmox.carry_out(SUSPEND, 3).ok_to_stop == "yes"
     assert not proxmox.preflight(RESUME, 1).nothing  # It cancels a request that HA has not shown yet.
-    assert not proxmox.preflight(MAINTENANCE, 3).nothing
+
+
+def test_a_node_whose_pmxcfs_has_hung_during_its_maintenance_is_not_resumed(tmp_path):
+    recording = scene("ha-maintenance-on-node3")
+    with recording.editing("nodes/node3/lrm_status") as status:
+        status["timestamp"] -= 900
+    proxmox = Proxmox(tmp_path, recording)
+    assert proxmox.snapshot.manager.absent == (("node3", "stale"),)
+    assert "takes no part in /etc/pve" in proxmox.failures(RESUME, 3)["node"]
 
 
 @pytest.mark.parametrize(

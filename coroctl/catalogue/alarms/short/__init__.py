@@ -26,6 +26,7 @@ OUTSIDE_UNITS: Final = {
 """These replace the templates that would blame a unit, or lead only to its log, when no unit has failed."""
 
 STEPS_INSTEAD: Final = {
+    instead.RESUME: "to end that: coroctl resume {node:node word}",
     instead.ON_PROXMOX["resume"]: "set suspended: off in /etc/pve/corosync.conf",
     instead.ON_PROXMOX["priority"]: "{advice}",
     instead.ON_PROXMOX["drill"]: "fix the cause; reboot while all others are online",

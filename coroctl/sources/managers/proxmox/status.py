@@ -34,6 +34,8 @@ HUNG: Final = Manager(NAME, (("/etc/pve", "not responding"),), problems=(("hung"
 _LOCAL_MODE: Final = Manager(NAME, (("/etc/pve", "local mode"),), problems=(("local-mode", ""),))
 _INACTIVE: Final = ("stopped", "freeze", "error", "request_start")
 """A node needs no lock for guests in these states."""
+_WRITING: Final = ("active", "maintenance")
+"""The modes of an LRM that runs."""
 _UNDER_WAY: Final = {"request_stop": "stopping", "migrate": "moving", "relocate": "moving"}
 _WRONG_NODE: Final = 3
 """The result of a move if the guest is not on the node. The HA master then gives up, as after a failed stop."""
@@ -62,6 +64,10 @@ class Files(NamedTuple):
     ring: int | None
     ring_changed: float
     """The number of corosync's membership, and when it was formed; None and 0 if that is not known."""
+
+    @property
+    def membership_s(self) -> float:
+        return abs(self.now - self.ring_changed)
 
 
 def parse(files: Files, before: Manager) -> Manager:
@@ -130,13 +136,14 @@ def _out_of_reach(guest: ManagedResource) -> ManagedResource:
 
 def _absent(files: Files, members: Json) -> Iterator[tuple[str, str]]:
     """Yield the nodes that take no part in /etc/pve, whether or not corosync runs there."""
-    membership_s = abs(files.now - files.ring_changed)
     for name, member in sorted(members.items()):
         own = _json(files.lrm_status.get(name, ""))
         if not member["online"]:
-            yield name, "joining" if membership_s <= JOIN_S else "offline"
+            # A package upgrade restarts pmxcfs without a change of corosync's membership.
+            has_just_written = abs(files.now - own.get("timestamp", 0)) <= JOIN_S
+            yield name, "joining" if files.membership_s <= JOIN_S or has_just_written else "offline"
         # Even without HA guests, the LRM writes every five seconds. If it is stopped on purpose, it changes its mode.
-        elif own.get("mode") == "active" and _is_silent(own, files) and membership_s > FIRST_WRITE_S:
+        elif own.get("mode") in _WRITING and _is_silent(own, files) and files.membership_s > FIRST_WRITE_S:
             yield name, "stale"
 
 
@@ -234,7 +241,9 @@ def _state(files: Files, name: str, word: str, services: Json, member: Json) -> 
         return "offline"
     own = _json(files.lrm_status.get(name, ""))
     if _is_silent(own, files):
-        return "silent" if services else "idle"
+        has_guests = any(service.get("node") == name for service in services.values())
+        may_be_booting = files.membership_s <= FIRST_WRITE_S and not has_guests
+        return "silent" if services and not may_be_booting else "idle"
     if own.get("mode") in ("shutdown", "restart", "maintenance"):
         return str(own["mode"])
     state: str = own.get("state", "unknown")
