@@ -16,7 +16,7 @@ SENTENCES: Final = {
     "runs-on-remote": "{name} is restarted on {host}",
     "fewer-instances": "{name} keeps running with {left:count instance}",
     "fence-device-stops": "the fence device {name} stops",
-    "not-placed": "Pacemaker would start it on no other node",
+    "not-placed": "Pacemaker would use no other node",
     "not-promoted": "Pacemaker would promote no other instance",
     "cannot-stop": "Pacemaker cannot stop it, because it or a resource that depends on it is blocked or unmanaged",
     "cannot-fence": "Pacemaker cannot fence its node",

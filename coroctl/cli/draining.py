@@ -60,7 +60,7 @@ def show(cluster: ClusterAccess, snapshot: Snapshot, *, as_json: bool) -> int:
         here = plan.active_on(manager, node.nodeid)
         answer = ok_to_stop.answer(snapshot, cluster.forecast(snapshot, [ok_to_stop.question([node.nodeid])])[0])
         is_yes = answer.verdict is ok_to_stop.Verdict.YES
-        objection = plan.standby_votes(snapshot, node.nodeid) if is_yes else ok_to_stop.summary(answer, snapshot)
+        objection = plan.caution(snapshot, node.nodeid) if is_yes else ok_to_stop.summary(answer, snapshot)
         content = f"still has {listed(labels(manager, here))}" if here else "empty"
         verdict = f"do NOT switch it off: {objection}" if objection else "may be switched off"
         lines.append(plain(f"{label(node)}: {plan.drained_state(manager)}, {content}; {verdict}"))
@@ -76,6 +76,8 @@ def show(cluster: ClusterAccess, snapshot: Snapshot, *, as_json: bool) -> int:
                 "may_be_switched_off": not objection,
             }
         )
-    none = f"no node is {plan.drained_state(manager)}"
+    # Pacemaker's report does not keep the standby of a node that is offline.
+    is_partial = manager.name == "Pacemaker" and any(node.state == "offline" for node in manager.nodes)
+    none = f"no {'online node' if is_partial else 'node'} is {plan.drained_state(manager)}"
     print(json.dumps({"schema": 1, "nodes": rows}) if as_json else "\n".join(lines) or none)
     return change.EXIT_OK

@@ -66,6 +66,8 @@ def run(args: argparse.Namespace) -> int:
     _check_usage(args)
     args.reason = checked(args.reason)
     with procedures.followed(args) as (cluster, snapshot):
+        if not snapshot.nodes and target.of(args).hosts:
+            target.of(args).remote.host()  # It raises the host's own reason, if there is one.
         if draining_plan.applies(snapshot):
             return _on_manager(args, cluster, snapshot)
         if procedures.is_foreign(snapshot):

@@ -18,10 +18,10 @@ from coroctl.changes import ChangeKind, Check, Effect, Seen, Verdict
 from coroctl.control.preflight import FORECAST, REASON, PreflightResult
 from coroctl.model import NodeStatus, named
 from coroctl.sources.managers.forecast import why_unreadable
-from coroctl.words import listed
+from coroctl.words import agreeing, listed
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Collection, Iterable, Iterator
 
     from coroctl.analysis.forecast.values import Forecast, Move
     from coroctl.control.operations import OperationRequest
@@ -37,7 +37,7 @@ _NOT_BY_HA: Final = ("no-ha", "ha-error")
 _KEEPS_RUNNING: Final = ("unmanaged", "cannot-stop")
 _TOPICS: Final = {"promoted": "moves", "runs-on-remote": "moves", "starts": "starts", "fence-device-stops": "stops"}
 _INERT: Final = {
-    "maintenance-mode": "Pacemaker is in maintenance-mode, and would move nothing",
+    "maintenance-mode": "Pacemaker would move nothing until the property maintenance-mode is set to false",
     "no-master": "HA has no master",
     "disarmed": "HA is disarmed, and would move nothing",
 }
@@ -105,18 +105,22 @@ def obstacle(snapshot: Snapshot, node: NodeId, action: ChangeKind) -> str:
     return f"{manager.name} reports {name} as {state}; see coroctl status"
 
 
-def standby_votes(snapshot: Snapshot, node: NodeId) -> str:
-    """Return a warning if quorum without the node depends on others that are in standby; otherwise empty.
+def caution(snapshot: Snapshot, node: NodeId, accepted: Collection[str] = ()) -> str:
+    """Return what speaks against a shutdown although ``ok-to-stop`` allows it; empty if nothing does.
 
-    ``ok-to-stop`` allows that, for a node that is kept just for its vote. But a maintenance leaves a standby, too.
+    `accepted`: the resources whose stop the operator has forced.
     """
-    in_standby = (
-        [other.node for other in snapshot.manager.nodes if other.state == "standby"] if snapshot.manager else []
-    )
-    needed = ok_to_stop.needed_for_quorum(snapshot, ok_to_stop.question([node]), in_standby)
-    return (
-        ok_to_stop.text(Note("other-maintenance", {"nodes": needed, "state": "in standby"}), snapshot) if needed else ""
-    )
+    if (manager := snapshot.manager) is None:
+        return ""
+    # ok-to-stop protects only what runs. This resource may have stopped in an earlier drain, and need that very node.
+    services = (resource for resource in manager.resources if resource.kind != "fence-device")
+    if down := [resource.name for resource in services if resource.is_down and resource.name not in accepted]:
+        return f"{listed(labels(manager, down))} {agreeing(len(down), 'is', 'are')} not running"
+    # ok-to-stop allows for a node that is kept in standby just for its vote. But a maintenance leaves a standby, too.
+    in_standby = [other.node for other in manager.nodes if other.state == "standby"]
+    if needed := ok_to_stop.needed_for_quorum(snapshot, ok_to_stop.question([node]), in_standby):
+        return ok_to_stop.text(Note("other-maintenance", {"nodes": needed, "state": "in standby"}), snapshot)
+    return ""
 
 
 def refusal(snapshot: Snapshot, operation: OperationRequest) -> Plan | None:
@@ -181,7 +185,7 @@ def _safety_checks(snapshot: Snapshot, operation: OperationRequest) -> Iterator[
     yield _check("quorum", no_quorum, "the cluster has quorum", safety=True)
     inert = _why_inert(snapshot, operation.action)
     yield _check("manager", inert, "the cluster manager acts on requests", safety=True)
-    if not inert:
+    if not inert and snapshot.quorate is not None:
         why = obstacle(snapshot, operation.node, operation.action)
         yield _check("node", why, f"{named(snapshot, operation.node)} is online", safety=True)
 
@@ -189,6 +193,8 @@ def _safety_checks(snapshot: Snapshot, operation: OperationRequest) -> Iterator[
 def why_unseen(snapshot: Snapshot) -> str:
     """Return why the manager's present state is not known; empty if it is."""
     why = why_unreadable(snapshot)
+    if snapshot.manager is not None and ("no-dc", "") in snapshot.manager.problems:
+        why += "; if a node has just joined or left, try again"
     return why and f"{snapshot.manager.name if snapshot.manager else 'the cluster manager'} cannot be asked: {why}"
 
 
@@ -202,10 +208,10 @@ def _why_inert(snapshot: Snapshot, action: ChangeKind) -> str:
 
 
 def _stop_check(snapshot: Snapshot, operation: OperationRequest, staying: list[str]) -> Check:
-    """A maintenance prepares a shutdown, so it does not begin if the votes forbid that. Guests can be stopped later."""
+    """A maintenance prepares a shutdown, so it does not begin if that is ruled out. Guests can be stopped later."""
     name = named(snapshot, operation.node)
     obstacles = ok_to_stop.quorum_obstacles(snapshot, ok_to_stop.question([operation.node]))
-    why = "; ".join(ok_to_stop.text(note, snapshot) for note in obstacles) or standby_votes(snapshot, operation.node)
+    why = "; ".join(ok_to_stop.text(note, snapshot) for note in obstacles) or caution(snapshot, operation.node)
     if why:
         verdict = Verdict.FAIL if operation.action is ChangeKind.MAINTENANCE else Verdict.WARN
         return Check(OK_TO_STOP, verdict, f"{name} must not be switched off afterwards: {why}")

@@ -112,10 +112,12 @@ class Draining:
             advice = "Nothing was undone"
             if operation.action in plan.DRAINS:
                 way_back = self._line(OperationRequest(ChangeKind.RESUME, operation.node), confirmed)
-                advice = f"Do not switch {confirmed.name} off; to put it back in service: {way_back}"
+                advice = (
+                    f"Do not switch {confirmed.name} off, and see coroctl status. To put it back in service: {way_back}"
+                )
             return ended.report._replace(advice=advice)
         if operation.action in plan.DRAINS:
-            return self._drained(after, operation)
+            return self._drained(after, operation, planned)
         return _Ended("ok", f"{confirmed.name} is in service").report
 
     def _request(self, snapshot: Snapshot, planned: plan.Plan, tell: Callable[[str], object]) -> None:
@@ -177,7 +179,7 @@ class Draining:
             return [f"{listed(labels(snapshot.manager, names))} {agreeing(len(names), 'has', 'have')} yet to move"]
         return [] if FORECAST in operation.force else [ok_to_stop.text(note, snapshot) for note in forecast.unknowns]
 
-    def _drained(self, snapshot: Snapshot, operation: OperationRequest) -> Report:
+    def _drained(self, snapshot: Snapshot, operation: OperationRequest, planned: plan.Plan) -> Report:
         manager = snapshot.manager
         assert manager is not None
         name = named(snapshot, operation.node)
@@ -188,7 +190,7 @@ class Draining:
             f"{name} is {plan.drained_state(manager)}, and {f'still has {listed(remaining)}' if remaining else 'empty'}"
         )
         is_yes = answer.verdict is ok_to_stop.Verdict.YES
-        caution = plan.standby_votes(snapshot, operation.node)
+        caution = plan.caution(snapshot, operation.node, planned.stopping)
         if is_yes:
             advice = f"ok-to-stop: yes, but {caution}" if caution else f"ok-to-stop: yes, {name} may be stopped"
             advice += "".join(f"; first {ok_to_stop.text(step, snapshot)}" for step in answer.advice)

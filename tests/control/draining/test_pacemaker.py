@@ -148,3 +148,4 @@ def test_a_resource_that_starts_nowhere_ends_the_wait(pacemaker):
     assert report.verdict == "failed"
     assert report.why.startswith("web is stopped")
     assert report.took_s < 30
+    assert pacemaker.failures(ChangeKind.MAINTENANCE, 1)["ok-to-stop"].endswith("web is not running")

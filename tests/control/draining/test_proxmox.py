@@ -65,7 +65,10 @@ def test_a_stuck_maintenance_names_what_is_left_and_undoes_nothing(healthy):
     assert not report.done
     assert report.took_s == 300
     assert report.missing.startswith("mail (vm:100) is moving from node1")
-    assert report.advice == "Do not switch node1 off; to put it back in service: coroctl resume node1"
+    assert (
+        report.advice
+        == "Do not switch node1 off, and see coroctl status. To put it back in service: coroctl resume node1"
+    )
     assert len(healthy.ran) == 1
 
 
