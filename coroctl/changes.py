@@ -55,7 +55,7 @@ class ChangeKind(Enum):
     PROMOTE = ("promote", "promote", "promote", {"node"}, "P", Risk.MOVES,
                "make a node master by giving it the highest priority")
     SUSPEND = ("suspend", "suspend", "suspend", {"node", "reason"}, "s", Risk.MAY_MOVE,
-               "take a node out of service, and pause its VMs")
+               "take a node out of service until it is resumed")
     RESUME = ("resume", "resume", "resume", {"node"}, "r", Risk.MAY_MOVE,
               "return a suspended node to service")
     NODE_ADD = ("node add", "node add", "node-add", {"node", "value", "name", "addresses", "witness"}, "", Risk.NONE,

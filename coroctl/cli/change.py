@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 EXIT_OK = 0
 EXIT_FAILED = 1
 EXIT_CODES = "Exit codes: 0 done, 4 refused (nothing is changed), 5 unknown (check before you retry), 1 failed"
+REASON_HELP = "the reason, shown in the status and the events; only corolistener records it"
 _ON_MANAGERS = (
     "On Pacemaker and Proxmox VE without corolistener, it instead begins or ends the node's standby or HA maintenance "
     "mode, which moves its resources, and requires root: see coroctl help pacemaker, or coroctl help proxmox."
@@ -55,11 +56,14 @@ def configure_options(parser: argparse.ArgumentParser, action: ChangeKind) -> No
     parser.add_argument("-v", "--verbose", action="store_true", help="also list the checks that pass")
     parser.add_argument("--json", action="store_true", help="print one JSON object (see coroctl help json)")
     parser.add_argument("--steps", action="store_true", help="with --json: first print each step as a line of JSON")
-    parser.add_argument("--expect", metavar="STATE", help="refuse if the state has changed since an earlier --json")
+    text = "refuse unless the state is still the one that an earlier --dry-run --json printed"
+    parser.add_argument("--expect", metavar="STATE", help=text)
     parser.add_argument("--asked-by", default="", metavar="WHO", help="the name to record in the event log")
     parser.set_defaults(asks_for=action)
     who = "root" if action in OF_SETTINGS else f"root or the group {GROUPS[CONTROL]}"
     parser.epilog = f"This command {action.risk.value}. Requires {who}. {EXIT_CODES}."
+    if action is ChangeKind.SUSPEND:
+        parser.epilog += " It pauses the node's VMs, whereas coroctl maintenance moves them away."
     if action in (ChangeKind.SUSPEND, ChangeKind.RESUME, ChangeKind.MAINTENANCE):
         parser.epilog += f" {_ON_MANAGERS}"
 

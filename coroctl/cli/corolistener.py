@@ -69,7 +69,9 @@ def parser() -> argparse.ArgumentParser:
         "--no-wait", action="store_true", help="exit with 78 instead of waiting until a start is possible"
     )
     conf = "/etc/corosync/corosync.conf"
-    made.add_argument("--config", type=Path, metavar="FILE", default=Path(conf), help=f"default: {conf}")
+    made.add_argument(
+        "--config", type=Path, metavar="FILE", default=Path(conf), help=f"the corosync.conf to read; default: {conf}"
+    )
     made.add_argument("--force", action="store_true", help="with --try-config: accept findings that are not certain")
     text = "with --try-config: skip this key; repeatable"
     made.add_argument("--without", metavar="KEY", action="append", default=[], help=text)

@@ -33,20 +33,26 @@ OPTIONS = {
     "standby_service": ("UNITS", "the systemd units that all other nodes run, such as a replica"),
     "start_order": ("ip-first|service-first", "what a new master brings up first; default ip-first"),
     "node_check": ("PATH|URL", "a check on every node; a node that fails it does not become master"),
-    "node_check_interval_ms": ("MS", f"time between checks; default {default_of(SECTION, 'node_check_interval_ms')}"),
-    "node_check_timeout_ms": ("MS", f"time limit of a check; default {default_of(SECTION, 'node_check_timeout_ms')}"),
+    "node_check_interval_ms": (
+        "MS",
+        f"time between node checks; default {default_of(SECTION, 'node_check_interval_ms')}",
+    ),
+    "node_check_timeout_ms": (
+        "MS",
+        f"time limit of a node check; default {default_of(SECTION, 'node_check_timeout_ms')}",
+    ),
     "node_check_fall": ("N", "failures in a row after which a node fails the check"),
     "node_check_rise": ("N", "successes in a row after which it passes again"),
     "node_check_passes": ("all|one", "one: the check selects a single node, such as Patroni's primary"),
     "manager_conf": ("PATH", "the service's own file, whose CloudIpDev and CloudMask take precedence"),
-    "ping_target": ("ADDRESS", "a node that cannot reach it does not become master"),
+    "ping_target": ("ADDRESS", "an address that a node must be able to ping to become master"),
     "failback": ("on|off", "whether the node with the highest priority takes the role back"),
     "failback_delay_s": ("SECONDS", f"wait before a failback; default {default_of(SECTION, 'failback_delay_s')}"),
     "fencing": ("none|agent", "agent: a fence agent powers a failed master off; needed for a shared disk"),
     "single_copy_after_s": ("SECONDS", "two database hosts: the master commits alone after this long; default never"),
     "lease_ms": ("MS", _LEASE_HELP),
     "heartbeat_ms": ("MS", f"time between heartbeats; default {default_of(SECTION, 'heartbeat_ms')}"),
-    "port": ("PORT", f"UDP and TCP between the nodes; default {PRIVILEGED_PORT}, which only root can bind"),
+    "port": ("PORT", f"the daemons' UDP and TCP port; default {PRIVILEGED_PORT}, which only root can bind"),
 }
 """The section's keys that this command has options for; the manual lists all keys."""
 ASKED = ("cloud_ip", "cloud_ip_dev", "service")

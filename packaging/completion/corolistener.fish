@@ -61,6 +61,6 @@ complete -c corolistener -n _shtab_corolistener_using -s l -l list -d 'print the
 complete -c corolistener -n _shtab_corolistener_using -l check-config -d 'check whether the daemon can start on this node, and exit'
 complete -c corolistener -n _shtab_corolistener_using -l try-config -d 'check whether this host could be master, run node_check, ping ping_target, and exit'
 complete -c corolistener -n _shtab_corolistener_using -l no-wait -d 'exit with 78 instead of waiting until a start is possible'
-complete -c corolistener -n _shtab_corolistener_using -l config -xka "(__fish_complete_path (commandline -ct))" -d 'default: /etc/corosync/corosync.conf'
+complete -c corolistener -n _shtab_corolistener_using -l config -xka "(__fish_complete_path (commandline -ct))" -d 'the corosync.conf to read; default: /etc/corosync/corosync.conf'
 complete -c corolistener -n _shtab_corolistener_using -l force -d 'with --try-config: accept findings that are not certain'
 complete -c corolistener -n _shtab_corolistener_using -l without -x -d 'with --try-config: skip this key; repeatable'

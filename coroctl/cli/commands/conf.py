@@ -66,11 +66,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
     raw = argparse.RawDescriptionHelpFormatter
     lint = commands.add_parser("lint", help="check a file for errors", epilog=_LINT_EPILOG, formatter_class=raw)
     lint.add_argument(
-        "file", metavar="FILE", nargs="?", help=f"default: {DEFAULT_FILE}, also checked against this host"
+        "file",
+        metavar="FILE",
+        nargs="?",
+        help=f"the file; default: {DEFAULT_FILE}, which is also checked against this host",
     )
     diff = commands.add_parser("diff", help="compare two files", epilog=_DIFF_EPILOG, formatter_class=raw)
     diff.add_argument("before", metavar="A", help=f"a file, or {LOADED}NODE for the file that a node has loaded")
-    diff.add_argument("after", metavar="B")
+    diff.add_argument("after", metavar="B", help="the file to compare it with, in the same form")
     for command in (lint, diff):
         command.add_argument("--json", action="store_true", help="print one JSON object")
     _configure_set(commands)

@@ -20,9 +20,11 @@ PAGE = 200
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    since = f"only events after the one with that id (--json shows ids), or from a time on: {times.FORMS}"
+    since = f"start after the event with this ID (--json shows IDs), or at this time, such as {times.FORMS}"
     parser.add_argument("--since", type=_since, metavar="ID|TIME", help=since)
-    parser.add_argument("-n", type=_count, default=50, metavar="N", help="without --since: the last N (default: 50)")
+    parser.add_argument(
+        "-n", type=_count, default=50, metavar="N", help="without --since: print the last N events (default: 50)"
+    )
     parser.add_argument("--log", action="store_true", help="print this node's events as log lines")
     parser.add_argument("-f", "--follow", action="store_true", help="like --log, and print new events until Ctrl-C")
     parser.add_argument("--json", action="store_true", help="like --log, in JSON (see coroctl help sockets)")

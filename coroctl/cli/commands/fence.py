@@ -40,7 +40,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
     text = "query each node's power status through its fence agent; no node is powered off"
     test = verbs.add_parser("test", help=text, description=text)
     test.add_argument("nodes", metavar="NODE", nargs="*", help="name or node ID; default: all nodes")
-    test.add_argument("--conf", metavar="PATH", default=DEFAULT_FILE, help=f"default: {DEFAULT_FILE}")
+    test.add_argument(
+        "--conf", metavar="PATH", default=DEFAULT_FILE, help=f"the corosync.conf to read; default: {DEFAULT_FILE}"
+    )
     test.epilog = (
         "exit codes: 0 all agents reported on or off; 1 an agent failed, is missing or cannot verify fencing,"
         " a running node is reported off, or two nodes share an outlet. Requires root."

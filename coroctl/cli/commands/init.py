@@ -58,8 +58,8 @@ def configure(parser: Parser) -> None:
     parser.later_options = {"--step", "--device", "--service-port", "--hosts", "--package", "--second-link"}
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.epilog = (
-        "With --hosts, init sets up a new cluster over ssh, and tests it:\n"
-        "  coroctl init --hosts root@a,root@b,root@c --virtual-ip 10.0.0.100 --service nginx.service\n"
+        "With --hosts, init sets up a new cluster over ssh, and tests it:\n\n"
+        "  coroctl init --hosts root@a,root@b,root@c --virtual-ip 10.0.0.100 --service nginx.service\n\n"
         "libvirt hosts that only run VMs need neither an address nor a service (coroctl help vms).\n"
         "Without --hosts, init extends this node's corosync.conf, and prints the commands for the others.\n"
         "Either way, it shows the changes and asks first.\n"
@@ -74,11 +74,19 @@ def configure(parser: Parser) -> None:
     text = "with --hosts: another network that they share, such as 10.1.0.0/24, for a redundant link"
     parser.add_argument("--second-link", metavar="NETWORK", help=text)
     parser.add_argument("--undo", action="store_true", help="with --hosts: restore their configuration and units")
-    parser.add_argument("--file", type=Path, metavar="FILE", default=Path(DEFAULT_FILE), help=f"default {DEFAULT_FILE}")
+    parser.add_argument(
+        "--file",
+        type=Path,
+        metavar="FILE",
+        default=Path(DEFAULT_FILE),
+        help=f"the corosync.conf to extend; default {DEFAULT_FILE}",
+    )
     recipes = "; ".join(f"{name}: {recipe.summary}" for name, recipe in RECIPES.items())
     parser.add_argument("--recipe", choices=tuple(RECIPES), metavar="NAME", help=f"a tested set-up. {recipes}")
     parser.add_argument(
-        "--files-only", action="store_true", help="only install the recipe's files, on a node that has the new file"
+        "--files-only",
+        action="store_true",
+        help="only install the recipe's files, on a node that has the new corosync.conf",
     )
     text = f"run one of the printed steps on this host: {', '.join(swap.STEPS)} (see coroctl help by-hand)"
     parser.add_argument("--step", metavar="STEP", choices=swap.STEPS, help=text)

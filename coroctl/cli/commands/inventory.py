@@ -20,7 +20,7 @@ OVER_SSH = True
 def configure(parser: argparse.ArgumentParser) -> None:
     what = parser.add_subparsers(dest="what", required=True, metavar="status|export")
     status = what.add_parser("status", help="show the inventory's age and the state of each replica")
-    status.add_argument("--json", action="store_true", help='{"inventory": {...}} (see coroctl help sockets)')
+    status.add_argument("--json", action="store_true", help="print JSON (see coroctl help sockets)")
     what.add_parser("export", help="print this node's replica as JSON lines, with VM definitions (root)")
 
 

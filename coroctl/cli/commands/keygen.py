@@ -20,7 +20,7 @@ _INSTALL = "systemctl stop corolistener && coroctl keygen --install && systemctl
 _EPILOG = """\
 All corolisteners of a cluster share one key, which is separate from corosync's. --rotate creates a new key and sends it
 to all nodes, without downtime. If it is interrupted, repeat the same command on the same node.
-Do not use --rotate if the old key was stolen, because it encrypts the new one in transit: see `coroctl help security`.
+Do not use --rotate if the old key was stolen, because it encrypts the new one in transit: see coroctl help security.
 This command does not ask for confirmation.
 """
 
@@ -33,7 +33,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--file",
         metavar="PATH",
-        help=f"default: `keyfile` in {DEFAULT_FILE}, or {KEY_FILE}; not with --rotate or --install",
+        help=f"the key file; default: keyfile in {DEFAULT_FILE}, or {KEY_FILE}; not with --rotate or --install",
     )
     what = parser.add_mutually_exclusive_group()
     what.add_argument("--force", action="store_true", help="overwrite an existing key")
@@ -47,7 +47,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
         default=[],
         help="with --rotate: skip an offline node, which needs --install later; repeatable",
     )
-    parser.add_argument("--conf", metavar="PATH", help=f"with --rotate; default: {DEFAULT_FILE}")
+    parser.add_argument(
+        "--conf", metavar="PATH", help=f"with --rotate: the corosync.conf to read; default: {DEFAULT_FILE}"
+    )
     parser.add_argument("--dry-run", action="store_true", help="run the checks, and change nothing")
 
 

@@ -27,9 +27,11 @@ if TYPE_CHECKING:
     _Verb = Callable[..., int | None]
 
 DEFAULT_NAME = "lab"
+_NODE_HELP = "a node of the lab, such as node1"
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
+    parser.epilog = "Requires root. See coroctl help lab."
     verbs = parser.add_subparsers(metavar="VERB", required=True)
     _configure_life(verbs)
     _configure_commands(verbs)
@@ -58,7 +60,7 @@ def _add_of_node(verbs: _Verbs, name: str, verb: _Verb, text: str, argument: str
         return verb(plan, plan.node(args.node), *([getattr(args, argument)] if argument else []))
 
     parser = _add(verbs, name, call, text)
-    parser.add_argument("node", metavar="NODE")
+    parser.add_argument("node", metavar="NODE", help=_NODE_HELP)
     return parser
 
 
@@ -67,13 +69,15 @@ def _configure_life(verbs: _Verbs) -> None:
     up.add_argument("--nodes", type=int, metavar="N", help="number of nodes (default 3, or as many as FILE lists)")
     up.add_argument("--witness", action="store_true", help="add a node that only votes; then the default of N is 2")
     up.add_argument("--token", type=int, metavar="MS", help="totem.token (default: as init chooses it)")
-    up.add_argument("--transport", choices=TRANSPORTS, default="knet")
-    up.add_argument("--networks", type=int, choices=(1, 2), default=1)
+    up.add_argument("--transport", choices=TRANSPORTS, default="knet", help="totem.transport (default knet)")
+    up.add_argument(
+        "--networks", type=int, choices=(1, 2), default=1, help="number of networks between the nodes (default 1)"
+    )
     text = "further virtual IPs, such as ipv4,ipv6@eth1"
     up.add_argument("--extra-ips", default="", metavar="KINDS", help=text)
     up.add_argument("--conf", type=Path, metavar="FILE", help="use this corosync.conf, with the lab's addresses")
     up.add_argument("--corolistener", action="store_true", help="run corolistener on every node")
-    text = "for --corolistener (default: page): a database on a shared disk, with --fencing agent, or a recipe"
+    text = "what the master runs: a web page (the default), a database on a shared disk, or a recipe"
     up.add_argument("--service", choices=catalog.NAMES, default=catalog.PAGE, help=text)
     up.add_argument("--pacemaker", action="store_true", help="run Pacemaker on every node; it has a DC after 20 s")
     up.add_argument("--lease", type=int, metavar="MS", help="lease_ms of corolistener (default: as init chooses it)")
@@ -89,9 +93,9 @@ def _configure_life(verbs: _Verbs) -> None:
     cast("Parser", up).later_options = {"--lose-unsynced"}
     _add(verbs, "down", _down, "stop a lab and delete its files")
     status = _add(verbs, "status", _status, "show the lab's nodes and their power state")
-    status.add_argument("--json", action="store_true")
+    status.add_argument("--json", action="store_true", help="print JSON")
     kill = _add(verbs, "kill", _kill, "power nodes off abruptly, all at one moment")
-    kill.add_argument("node", nargs="+", metavar="NODE")
+    kill.add_argument("node", nargs="+", metavar="NODE", help=_NODE_HELP)
     _add_of_node(verbs, "start", lifecycle.start, "power a node on again")
     gc = verbs.add_parser("gc", help="remove what crashed runs left behind")
     gc.set_defaults(verb=_gc)
@@ -108,7 +112,7 @@ def _configure_commands(verbs: _Verbs) -> None:
     wait.formatter_class = argparse.RawDescriptionHelpFormatter
     wait.epilog = (conditions.__doc__ or "").partition("\n\n")[2]
     wait.add_argument("conditions", nargs="+", metavar="CONDITION", help="such as node3=left or quorate@node1")
-    wait.add_argument("--timeout", type=float, default=120, metavar="S", help="seconds (default 120)")
+    wait.add_argument("--timeout", type=float, default=120, metavar="S", help="wait at most S seconds (default 120)")
 
 
 def _configure_faults(verbs: _Verbs) -> None:
@@ -118,27 +122,29 @@ def _configure_faults(verbs: _Verbs) -> None:
         ("kill-process", node.kill_processes, "SIGKILL a service, or every process of a node but its init (all)"),
     ):
         parser = _add_of_node(verbs, name, verb, text, "what")
-        parser.add_argument("what", choices=(*node.SERVICES, node.EVERYTHING), nargs="?", default=node.EVERYTHING)
+        targets = (*node.SERVICES, node.EVERYTHING)
+        what = "a service, or the whole node (the default)"
+        parser.add_argument("what", choices=targets, nargs="?", default=node.EVERYTHING, help=what)
     text = "set how the power switch responds to the fence agent for a node"
     treat = _add_of_node(verbs, "power-switch", _treat, text, "mode")
-    treat.add_argument("mode", choices=[mode.value for mode in fencing.Mode])
-    cut = _add(verbs, "cut", _cut, "create a network partition")
-    cut.formatter_class = argparse.RawDescriptionHelpFormatter
-    cut.epilog = (
-        "Without --from, --one-way and --silent the cables of the named nodes are unplugged (they lose carrier).\n"
-        "--silent: carrier stays, all traffic between the group and other nodes is dropped.\n"
-        "--from: carrier stays, only frames between the two groups are dropped.\n"
-        "--one-way: carrier stays, only the group's incoming (in) or outgoing (out) traffic is dropped."
+    text = (
+        "ok works, and slow takes some seconds. The others do nothing: fail reports an error, hang never answers,"
+        " deaf reports success and then the status on, and lie reports success and then the status off"
     )
-    cut.add_argument("nodes", metavar="A[,B]")
-    cut.add_argument("--from", dest="others", metavar="C[,D]", help="only from these nodes")
-    cut.add_argument("--one-way", choices=("in", "out"))
-    cut.add_argument("--silent", action="store_true", help="keep carrier")
+    treat.add_argument("mode", choices=[mode.value for mode in fencing.Mode], help=text)
+    cut = _add(verbs, "cut", _cut, "create a network partition")
+    cut.epilog = "The nodes' cables are unplugged. With --from, --one-way or --silent, they keep their carrier instead."
+    cut.add_argument("nodes", metavar="A[,B]", help="the group of nodes to cut off")
+    cut.add_argument(
+        "--from", dest="others", metavar="C[,D]", help="drop only the traffic between the group and these nodes"
+    )
+    cut.add_argument("--one-way", choices=("in", "out"), help="drop only the group's incoming or outgoing traffic")
+    cut.add_argument("--silent", action="store_true", help="drop all traffic between the group and the other nodes")
     cut.add_argument("--network", type=int, choices=(1, 2), help="only on this network (default: on all)")
     loss = _add_of_node(
         verbs, "loss", _loss, "drop a percentage of a node's packets in both directions; 0 ends it", "percent"
     )
-    loss.add_argument("percent", type=int, metavar="PERCENT")
+    loss.add_argument("percent", type=int, metavar="PERCENT", help="0 to 100")
     _add(verbs, "heal", _heal, "end all network partitions and packet loss")
 
 

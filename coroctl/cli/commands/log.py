@@ -53,7 +53,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("-v", "--invert", action="store_true", help="print lines that do not match")
     parser.add_argument("-C", "--context", type=_count, default=0, metavar="N", help="print N lines around each match")
-    parser.add_argument("--since", metavar="TIME", help=f"start at this time: {times.FORMS}")
+    parser.add_argument("--since", metavar="TIME", help=f"start at this time, such as {times.FORMS}")
     parser.add_argument(
         "--node", action="append", metavar="NODE", help="read this node's log; repeat to merge several by time"
     )

@@ -30,10 +30,14 @@ OVER_SSH = True
 
 def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("node", metavar="NODE", nargs="?", help="name or node ID; without one, show the progress")
-    parser.add_argument("--reason", default="", metavar="TEXT", help="why; shown in the status and the events")
-    parser.add_argument("--end", action="store_true", help="resume the node, and move its VMs back")
-    parser.add_argument("--leave-vms", action="store_true", help="with --end: leave the VMs where they are")
-    parser.add_argument("--cold", action="store_true", help="restart the VMs that cannot be migrated live")
+    parser.add_argument("--reason", default="", metavar="TEXT", help=change.REASON_HELP)
+    parser.add_argument("--end", action="store_true", help="resume the node; corolistener also moves its VMs back")
+    parser.add_argument(
+        "--leave-vms", action="store_true", help="with corolistener and --end: leave the VMs where they are"
+    )
+    parser.add_argument(
+        "--cold", action="store_true", help="with corolistener: restart the VMs that cannot be migrated live"
+    )
     parser.add_argument("--all", action="store_true", help="all nodes, one at a time; needs --run or --end")
     parser.add_argument("--run", metavar="CMD", help="a shell command that reboots the node $COROCTL_NODE")
     parser.add_argument("--no-reboot", action="store_true", help="continue when CMD succeeds, without a reboot")

@@ -33,10 +33,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
     add = verbs.add_parser("add", help=ChangeKind.NODE_ADD.help)
     add.add_argument("name", metavar="NAME", help="the host name (uname -n)")
     add.add_argument("addresses", metavar="ADDRESS", help="one address per link, separated by commas")
-    add.add_argument("--nodeid", type=int, metavar="N", help="default: an ID that no node has had")
+    add.add_argument("--nodeid", type=int, metavar="N", help="its node ID; default: an ID that no node has had")
     kind = add.add_mutually_exclusive_group()
-    kind.add_argument("--prio", type=change.prio, metavar="N", default=1, help="0: it never becomes master; default 1")
-    kind.add_argument("--witness", action="store_true", help="it is trusted like any node, but only votes")
+    kind.add_argument(
+        "--prio", type=change.prio, metavar="N", default=1, help="its priority, 0 for never master; default 1"
+    )
+    kind.add_argument(
+        "--witness", action="store_true", help="add a node that only votes, but is trusted like any other"
+    )
     remove = verbs.add_parser("remove", help=ChangeKind.NODE_REMOVE.help)
     remove.add_argument("node", metavar="NODE", help="name or node ID")
     mark = verbs.add_parser("mark", description=ChangeKind.MARK.help)
@@ -55,7 +59,12 @@ def configure(parser: argparse.ArgumentParser) -> None:
     change.configure_options(add, ChangeKind.NODE_ADD)
     change.configure_options(remove, ChangeKind.NODE_REMOVE)
     add.add_argument("--set-up", action="store_true", help="also install, configure and start the host, over ssh")
-    add.add_argument("--package", type=Path, metavar="FILE", help="coroctl's .deb; default: the one in dist/")
+    add.add_argument(
+        "--package",
+        type=Path,
+        metavar="FILE",
+        help="with --set-up: coroctl's .deb; default: the one in the checkout's dist/",
+    )
     remove.add_argument("--stop", action="store_true", help="also stop and disable its daemons over ssh, if it is up")
     for verb in (add, remove):
         verb.add_argument("--login", metavar="[USER@]HOST", help="how ssh reaches the host; default: by its address")

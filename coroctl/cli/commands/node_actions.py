@@ -12,16 +12,21 @@ from coroctl.model import NodeId, Snapshot
 from coroctl.sources.query import node_list
 
 OVER_SSH = True
+_WHICH_NODE = {
+    ChangeKind.CONFIRM_DEAD: " of the offline node, whose VMs and shared disks are then taken over",
+    ChangeKind.SINGLE_COPY: " of the master",
+    ChangeKind.ACCEPT_DATA_LOSS: " of a node whose data the failover is waiting for",
+}
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
     """Add the arguments of the command that `parser.prog` ends in."""
     action = next(kind for kind in ChangeKind if kind.command == parser.prog.rpartition(" ")[2])
-    parser.add_argument("node", metavar="NODE", help="name or node ID")
+    parser.add_argument("node", metavar="NODE", help=f"name or node ID{_WHICH_NODE.get(action, '')}")
     if "value" in action.arguments:
         parser.add_argument("value", metavar="N", type=change.prio, help="0 (never master) to 1000000")
     if "reason" in action.arguments:
-        parser.add_argument("--reason", default="", metavar="TEXT", help="why; shown in the status and the events")
+        parser.add_argument("--reason", default="", metavar="TEXT", help=change.REASON_HELP)
     change.configure_options(parser, action)
 
 

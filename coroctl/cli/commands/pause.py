@@ -15,7 +15,7 @@ OVER_SSH = True
 def configure(parser: argparse.ArgumentParser) -> None:
     text = f"how long from now, such as 90s or 2h; default: {pause.DEFAULT_DURATION}"
     parser.add_argument("--for", dest="duration", metavar="TIME", help=text)
-    parser.add_argument("--reason", default="", metavar="TEXT", help="why; shown in the warning and the events")
+    parser.add_argument("--reason", default="", metavar="TEXT", help="the reason, shown in the warning and the events")
     parser.add_argument(
         "--end", dest="asks_for", action="store_const", const=ChangeKind.PAUSE_END, help=ChangeKind.PAUSE_END.help
     )

@@ -36,12 +36,15 @@ _INTERNAL = {
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--settings", type=Path, default=SETTINGS, metavar="FILE", help="default: %(default)s")
+    text = f"the recipe's settings; default: {SETTINGS}"
+    parser.add_argument("--settings", type=Path, default=SETTINGS, metavar="FILE", help=text)
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     of = {name: actions.add_parser(name, help=text, description=text) for name, text in _ACTIONS.items()}
     of |= {name: actions.add_parser(name, description=text) for name, text in _INTERNAL.items()}
     of["setup"].add_argument("--first", action="store_true", help="this node's database becomes the cluster's")
-    of["setup"].add_argument("--cluster", metavar="VERSION/NAME", help="as in pg_lsclusters; default: the only one")
+    of["setup"].add_argument(
+        "--cluster", metavar="VERSION/NAME", help="the PostgreSQL cluster, as in pg_lsclusters; default: the only one"
+    )
     text = "do not ask before the unlogged tables of the first node lose their rows"
     of["setup"].add_argument("--empty-unlogged", action="store_true", help=text)
     of["adopt"].add_argument("folder", type=Path, metavar="DIRECTORY", help="the backup, beside the data directory")

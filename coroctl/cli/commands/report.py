@@ -34,7 +34,7 @@ a hook, a fence agent or the program of replica_position. The service's own jour
 def configure(parser: argparse.ArgumentParser) -> None:
     name = "the archive, which must not exist (default: coroctl-report-CLUSTER-TIME.tar.gz)"
     parser.add_argument("-o", "--output", metavar="FILE", help=name)
-    since = f"include history since this time (default: a week ago): {times.FORMS}"
+    since = f"include history since this time, such as {times.FORMS}; default: a week ago"
     parser.add_argument("--since", type=_since, default="7d", metavar="TIME", help=since)
     parser.epilog = (
         "Contains versions, status, links, corosync.conf, lint, incidents, events and log lines. "

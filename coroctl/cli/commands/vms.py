@@ -30,7 +30,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--json",
         action="store_true",
-        help="machines, recovery, notices, inventory and unmanaged (see coroctl help sockets)",
+        help="print JSON (see coroctl help sockets)",
     )
 
 

@@ -37,7 +37,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     )
     logs = "read these instead of a cluster: logs, corosync.conf, directories and tar archives; - is standard input"
     parser.add_argument("--logs", nargs="+", action="extend", metavar="[NAME=]FILE", help=logs)
-    since = f"start at this time (default: a week ago, or the start of the files): {times.FORMS}"
+    since = f"start at this time, such as {times.FORMS}; default: a week ago, or the start of the files"
     parser.add_argument("--since", type=_time, metavar="TIME", help=since)
     parser.add_argument("--until", type=_time, metavar="TIME", help="explain the last incident that began by this time")
     form = parser.add_mutually_exclusive_group()

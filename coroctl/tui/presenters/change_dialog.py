@@ -28,6 +28,7 @@ _MARKS = {Verdict.PASS: ("ok", Tone.NORMAL), Verdict.WARN: ("WARNING", Tone.WARN
 _RESULTS = {Result.PASSED: Tone.GOOD, Result.FAILED: Tone.BAD, Result.SKIPPED: Tone.NORMAL}
 _NONE: Final = NodeId(0)
 _NOBODY: Final[Mapping[NodeId, str]] = {}
+_WITH_VMS: Final = {ChangeKind.SUSPEND: "take a node out of service, and pause its VMs"}
 _WITHOUT_VMS: Final = {
     ChangeKind.SUSPEND: "keep it out until resumed, even if no other serves",
     ChangeKind.CONFIRM_DEAD: "confirm that a node is powered off",
@@ -93,7 +94,7 @@ def help_of(action: ChangeKind, snapshot: Snapshot, node: Node | None = None) ->
     is_standby = node is not None and node.nodeid != snapshot.master
     if action is ChangeKind.DRILL and node and is_standby and obstacles(snapshot, node, {Takeover.HAS_FAILED}):
         return "clear its failure: switch over to it, and back"
-    return action.help if _has_vms(snapshot) else _WITHOUT_VMS.get(action, action.help)
+    return (_WITH_VMS if _has_vms(snapshot) else _WITHOUT_VMS).get(action, action.help)
 
 
 def relevant(preflight: PreflightResult, snapshot: Snapshot) -> PreflightResult:
