@@ -1,0 +1,62 @@
+"""The command reference is current and complete, and the programs accept its examples."""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+import pytest
+
+from coroctl.cli import corolistener, main, target
+from tests import command_line
+
+
+def section_of(name: str) -> str:
+    [text] = re.findall(rf"(?ms)^#+ {name}\n(.*?)(?=^#|\Z)", command_line.PAGE.read_text())
+    return text
+
+
+def test_the_page_is_current() -> None:
+    assert command_line.PAGE.read_text() == command_line.page(), "run python -m tests.command_line"
+
+
+def test_every_argument_has_a_help_text() -> None:
+    commands = command_line.all_commands()
+    assert [(command.parser.prog, arg.dest) for command in commands for arg in command.arguments if not arg.help] == []
+
+
+def test_every_option_is_under_its_command_or_in_a_section_that_covers_it() -> None:
+    for command in command_line.all_commands():
+        name = command.parser.prog
+        text = section_of(name)
+        for title in re.findall(r"\[(options [a-z ]+)\]\(#", text):
+            text += section_of(title.capitalize())
+        if name.startswith("coroctl lab "):
+            text += section_of("coroctl lab")
+        options = {option for argument in command.arguments for option in argument.option_strings}
+        assert options <= set(re.findall(r"`(--?[\w-]+)", text)), name
+
+
+@pytest.mark.parametrize("internal", ["node mark", "node claim", "postgresql primary", "--hint", "--snapshots"])
+def test_what_only_programs_use_is_left_out(internal: str) -> None:
+    assert internal not in command_line.PAGE.read_text()
+
+
+@pytest.mark.parametrize("name", main.DAILY)
+def test_a_daily_command_has_an_example(name: str) -> None:
+    assert re.search(rf"(?m)^coroctl {name}\b", command_line.PAGE.read_text())
+
+
+@pytest.mark.parametrize("example", command_line.EXAMPLES)
+def test_an_example_is_accepted(example: str) -> None:
+    program, *words = shlex.split(example.rpartition("| ")[2].partition(" && ")[0])
+    if program == "corolistener":
+        parser = corolistener.parser()
+    elif words and words[0] in main.commands():
+        where, (name, *own) = target.split(words)
+        assert not where or getattr(main.module_of(name), "OVER_SSH", False)
+        main.parser().parse_args(where)
+        parser, words = main.parser_of(name, with_target=False), own
+    else:
+        parser = main.parser()
+    assert parser.parse_known_args(words)[1] == []
