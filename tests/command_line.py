@@ -291,12 +291,13 @@ def page() -> str:
         links = [f"[{prog.removeprefix('coroctl ')}](#{prog.replace(' ', '-')})" for prog in progs]
         overview.append(f"| {title} | {', '.join(links)} |")
         sections += [f"## {title}", *(block for command in commands for block in section(command, 3, examples))]
+    aliases = ", and ".join(f"`{alias}` is an alias of `{name}`" for alias, name in main.ALIASES.items())
     blocks = [
         INTRODUCTION,
         "\n".join(overview),
         *section(console, 2, examples),
         "## Shared options",
-        "Every command accepts `-h` and `--help`.",
+        f"Every command accepts `-h` and `--help`. {aliases}.",
         "### Options for ssh",
         OVER_SSH,
         *table(SSH_ROWS),

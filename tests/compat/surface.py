@@ -280,7 +280,7 @@ PAGES = {
     "hooks.md": ["reference/hooks.md"],
     "control-sockets.md": ["reference/sockets.md"],
     "status-json.md": ["reference/json.md"],
-    "actions.md": ["guide/changes.md", "guide/proxmox.md", "reference/checks.md"],
+    "actions.md": ["guide/changes.md", "guide/proxmox.md", "reference/checks.md", "reference/command-line.md"],
     "monitoring.md": ["reference/metrics.md", "reference/json.md"],
     "incidents.md": ["reference/json.md"],
     "forecast.md": ["guide/forecast.md", "reference/forecast-rules.md", "reference/json.md"],
