@@ -63,6 +63,13 @@ def test_a_primitive_on_two_nodes(tmp_path):
     assert "too-many-copies" in stop(cib, 2)
 
 
+def test_a_fence_device_that_replaces_one_on_a_failed_node_is_one_copy(tmp_path):
+    cib = Cib(tmp_path, device(), location("power", "n1", "100"), options="")
+    cib.apply("--node-fail=n1", "--op-inject=power_start_0@n2=0")
+    [power] = cib.manager().resources
+    assert (power.nodes, power.state) == (("n1", "n2"), "running")
+
+
 def test_a_live_migration_is_one_copy(tmp_path):
     cib = Cib(tmp_path, primitive("web", "allow-migrate=true"), ON_N1)
     cib.edit('operation="start"', 'operation="migrate_to" migrate_source="n1" migrate_target="n2"')

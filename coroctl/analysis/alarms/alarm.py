@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.analysis.alarms.advice import advised
 from coroctl.analysis.alarms.headlines import headline_of, short_fields, step_of
-from coroctl.catalogue.alarms import ROWS, only_vms
+from coroctl.catalogue.alarms import ROWS, instead, only_vms
 from coroctl.catalogue.alarms.proxmox import WATCHDOG
 from coroctl.catalogue.alarms.row import AS_ADVISED, HOST, LINK, Impact
 from coroctl.catalogue.row import Severity, fields_of, fill
@@ -152,6 +152,8 @@ def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
     text = prefix + fill(row.sentence, {**fields, "outage": nobody_serves(snapshot)}, names)
     brief = prefix + fill(row.sentence, fields, names)
     advice = advised(row, fields, snapshot, names)
+    if advice.instead == instead.RESUME:  # It works with --host, and the node may have no coroctl.
+        place = ""
     short = short_fields(fields, snapshot, names) | short_cause
     kind, _, which = row.code.partition(".")
     return Alarm(

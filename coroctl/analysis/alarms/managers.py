@@ -210,7 +210,10 @@ def _resource(kind: str, resource: ManagedResource, guest: str) -> Finding:
             fields["because"] = found("pacemaker.failed-action", name=resource.detail)
             key += "/failure"
         elif resource.cause in ("banned", "probe"):
-            fields["parent"] = resource.parent
+            # Clearing a member has no effect on a ban of its group. Without the configuration, no ban is known.
+            banned = next((ban.resource for ban in resource.bans if not ban.prefers), "")
+            fields["banned"] = banned or resource.name
+            fields["parent"] = "" if banned else resource.parent
             key += f"/{resource.cause}"
         if resource.kind == "fence-device":
             key = "pacemaker.fence-device-stopped"

@@ -68,7 +68,7 @@ ROWS = (
         "compare the utilization of nodes and resources (crm_simulate -LU); stop another resource, or add capacity",
         _DEPENDENT, on=ANY_NODE),
     Row("pacemaker.resource-stopped/banned", CRITICAL, _STOPPED,
-        "if the ban is no longer wanted: crm_resource --clear --resource {name}[, or the same for {parent}]",
+        "if the ban is no longer wanted: crm_resource --clear --resource {banned}[, or the same for {parent}]",
         _DEPENDENT, on=ANY_NODE),
     Row("pacemaker.resource-stopped/attribute", CRITICAL, _STOPPED,
         "repair what the attribute measures; for pingd, the route to the gateway; see crm_mon -1AL",

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Change, Question
 from coroctl.analysis.manager_commands import for_node, to_drain
-from coroctl.analysis.workloads import labels, workloads
+from coroctl.analysis.workloads import ban_text, labels, workloads
 from coroctl.catalogue.forecast import Note
 from coroctl.changes import ChangeKind, Check, Effect, Seen, Verdict
 from coroctl.control.preflight import FORECAST, REASON, PreflightResult
@@ -141,7 +141,9 @@ def planned(snapshot: Snapshot, operation: OperationRequest, forecast: Forecast)
     stopping = [move for move in unplaced if move not in staying]
     stuck = [move for move in staying if drains and _code(move) not in _NOT_BY_HA]
     stops = _sentences(snapshot, "stay-down", stopping)
-    harms = "; ".join((*stops, *_sentences(snapshot, "stays", stuck)))
+    harms = "; ".join(
+        (*stops, *_bans(manager, {move.name for move in stopping}), *_sentences(snapshot, "stays", stuck))
+    )
     unknowns = "; ".join(ok_to_stop.text(note, snapshot) for note in forecast.unknowns)
     checks = [*_safety_checks(snapshot, operation), _check(FORECAST, unknowns, "the effects are known")]
     if unknowns and not harms:
@@ -158,6 +160,7 @@ def planned(snapshot: Snapshot, operation: OperationRequest, forecast: Forecast)
         *_effects(snapshot, forecast),
         *(Effect("stops", text) for text in stops),
         *(Effect("stays", text) for text in _sentences(snapshot, "stays", staying)),
+        *(Effect("note", text) for text in _bans(manager, changing(forecast))),
         *(Effect("assumes", ok_to_stop.text(note, snapshot)) for note in forecast.assumptions if note.code != "ceph"),
     )
     affected = changing(forecast)
@@ -237,6 +240,17 @@ def _effects(snapshot: Snapshot, forecast: Forecast) -> Iterator[Effect]:
         Effect("moves", ok_to_stop.text(note, snapshot)) for note in ok_to_stop.interruptions(snapshot, forecast)
     )
     yield from (Effect(_TOPICS.get(note.code, "note"), ok_to_stop.text(note, snapshot)) for note in forecast.effects)
+
+
+def _bans(manager: Manager, names: Collection[str]) -> list[str]:
+    """Return the manual bans and moves of these resources, which are often forgotten."""
+    bans: dict[str, dict[str, None]] = {}
+    for ban in (ban for resource in manager.resources if resource.name in names for ban in resource.bans):
+        bans.setdefault(ban.resource, {})[ban_text(ban)] = None
+    return [
+        f"{name} is {listed(texts)} (to lift that: crm_resource --clear --resource {shlex.quote(name)})"
+        for name, texts in bans.items()
+    ]
 
 
 def _sentences(snapshot: Snapshot, code: str, moves: Iterable[Move]) -> list[str]:

@@ -2,7 +2,9 @@
 
 import pytest
 
+from coroctl.analysis.alarms import alarms
 from coroctl.changes import ChangeKind
+from tests.alarms.build import NOW
 from tests.control.draining.scripted import Scripted
 from tests.forecast.test_ok_to_stop import cluster
 from tests.sources.pacemaker_cib import Cib, clone, location, pairs, primitive
@@ -88,6 +90,17 @@ def test_a_second_maintenance_that_would_cost_quorum_is_refused(pacemaker):
     report = pacemaker.carry_out(ChangeKind.MAINTENANCE, 3, "ok-to-stop")
     assert report.done
     assert "yes, but n2 is in standby" in report.sentence
+
+
+def test_a_forgotten_ban_is_named_with_the_command_that_lifts_it(tmp_path):
+    bans = "".join(location("site", node, prefix="cli-ban") for node in ("n2", "n3"))
+    pacemaker = Pacemaker(Cib(tmp_path, SITE, bans))
+    assert (
+        "banned from n3 (to lift that: crm_resource --clear --resource site)"
+        in pacemaker.failures(SUSPEND, 1)["resources"]
+    )
+    pacemaker.standby("n1")
+    assert alarms(pacemaker.snapshot, NOW)[0].todo.endswith("crm_resource --clear --resource site")
 
 
 def test_maintenance_mode_is_refused(tmp_path):

@@ -36,7 +36,7 @@ SHORT = {
         "stop another resource, or add capacity; see crm_simulate -LU"),
     "pacemaker.resource-stopped/banned": (
         "{name} is not running: it is banned",
-        "check whether the ban is still wanted: crm_mon -1L"),
+        "if unwanted: crm_resource --clear -r {banned:text word}"),
     "pacemaker.resource-stopped/attribute": (
         "{name} is not running because of a node attribute",
         "repair what the attribute measures; see crm_mon -1AL"),

@@ -90,7 +90,9 @@ def _counted(
     """Return the row with the number of instances that it should have, and its state if any is surplus or blocked."""
     if configuration is not None and one.is_replicated:
         row = row._replace(wanted=instances.wanted(row, one, told, configuration, nodes))
-    if row.state != "unknown" and (excess := instances.excess(one, configuration)):
+    # Pacemaker starts a fence device anew in order to fence the node on which it is still listed.
+    is_replaced = row.kind == "fence-device" and sum(nodes.get(name) != "unclean" for name in row.nodes) <= 1
+    if row.state != "unknown" and not is_replaced and (excess := instances.excess(one, configuration)):
         return row._replace(state="multiple", cause=excess[0], detail=", ".join(sorted(excess[1])))
     blocked = [part for part in one.parts if has_flag(part, "blocked") and has_flag(part, "active")]
     if row.is_down or not blocked:
