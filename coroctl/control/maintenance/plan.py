@@ -44,7 +44,7 @@ def to_leave(situation: Situation, nodeid: NodeId, suspension: PreflightResult, 
         *movable(situation, trips),
         *_one_way(situation, nodeid, trips),
         *_stopped(trips),
-        restart(trips),
+        restart(trips, migration_hint(situation)),
         _verdict(OK_TO_STOP, objection, f"the cluster keeps running without {name}"),
     )
     effects = [*_trips(situation, trips), *_staying(situation, nodeid)]
@@ -107,6 +107,10 @@ def to_cancel(situation: Situation, nodeid: NodeId, marking: PreflightResult) ->
 
 def stays(name: str) -> str:
     return f"{name} stays in maintenance; when it is back, run coroctl maintenance {word_for(name)} --end"
+
+
+def migration_hint(situation: Situation) -> str:
+    return "" if situation.vms.migrates else "; live migration needs the setting migration_uri"
 
 
 def restart(trips: Sequence[Trip], hint: str = "") -> Check:

@@ -147,7 +147,7 @@ class Rolling(Procedure):
         judged = nodes[:1] if _has_begun(nodes[0]) or _faulty(situation) else nodes
         results = [Procedure.planned(self, situation, operation._replace(node=node.nodeid)) for node in judged]
         trips = [trip for node in nodes for trip in steps.departures(situation, node.nodeid)]
-        restart = plan.restart([*trips, *steps.returns(situation, nodes[0].nodeid)])
+        restart = plan.restart([*trips, *steps.returns(situation, nodes[0].nodeid)], plan.migration_hint(situation))
         more = [self._healthy(situation), _ready(situation), restart]
         if not situation.closed():  # A node that is out now accepts VMs again before the others' turn.
             more += plan.movable(situation, trips)
