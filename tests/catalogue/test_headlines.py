@@ -16,7 +16,7 @@ from tests.catalogue.test_alarms import EXAMPLES
 NAMES = {number: f"fra1-node-{number:02}" for number in range(1, 17)}
 LONG = "a text of any length " * 5
 VALUES = {
-    **dict.fromkeys(("name", "host", "vm", "first"), "twelve-chars"),
+    **dict.fromkeys(("name", "host", "vm", "first", "banned"), "twelve-chars"),
     **dict.fromkeys(("active", "wanted", "count", "needed", "expected", "votes"), 16),
     **dict.fromkeys(("ms", "timeout", "mtu"), 10_000),
     "file": "/etc/corosync/corolistener.conf",

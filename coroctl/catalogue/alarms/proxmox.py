@@ -112,7 +112,8 @@ ROWS = (
         "when the maintenance is over: ha-manager crm-command arm-ha", on=ANY_NODE),
     Row("proxmox.maintenance/guests", MINOR,
         "{name} is in maintenance, but {guests:names 4} {guests:verb is/are} still on it",
-        "migrate or shut down the guests without HA; reboot only when coroctl ok-to-stop {name:text word} says yes"),
+        "migrate or shut down the guests without HA; reboot only when coroctl ok-to-stop {name:text word} says yes",
+        on=ANY_NODE),
     Row("proxmox.maintenance", MINOR, "{name} is in maintenance: HA runs no VMs on it",
         "when its maintenance is over: ha-manager crm-command node-maintenance disable {name}", on=ANY_NODE),
 )
