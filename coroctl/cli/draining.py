@@ -7,14 +7,13 @@ import json
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.forecast import ok_to_stop
-from coroctl.analysis.workloads import labels
 from coroctl.cli import change, target
 from coroctl.control.draining import plan
 from coroctl.control.draining.procedure import Draining
 from coroctl.control.maintenance.procedure import TIMEOUT_S
 from coroctl.errors import CoroctlError
 from coroctl.model import Stage, label
-from coroctl.words import listed, plain
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,11 +56,11 @@ def show(cluster: ClusterAccess, snapshot: Snapshot, *, as_json: bool) -> int:
     for node in snapshot.nodes:
         if not plan.is_drained(manager, node.nodeid):
             continue
-        here = plan.active_on(manager, node.nodeid)
-        answer = ok_to_stop.answer(snapshot, cluster.forecast(snapshot, [ok_to_stop.question([node.nodeid])])[0])
+        [forecast] = cluster.forecast(snapshot, [ok_to_stop.question([node.nodeid])])
+        answer = ok_to_stop.answer(snapshot, forecast)
         is_yes = answer.verdict is ok_to_stop.Verdict.YES
         objection = plan.caution(snapshot, node.nodeid) if is_yes else ok_to_stop.summary(answer, snapshot)
-        content = f"still has {listed(labels(manager, here))}" if here else "empty"
+        content = plan.occupancy(manager, node.nodeid)
         verdict = f"do NOT switch it off: {objection}" if objection else "may be switched off"
         lines.append(plain(f"{label(node)}: {plan.drained_state(manager)}, {content}; {verdict}"))
         rows.append(
@@ -71,7 +70,7 @@ def show(cluster: ClusterAccess, snapshot: Snapshot, *, as_json: bool) -> int:
                 "stage": Stage.OUT.value,
                 "rolling": False,
                 "reason": "",
-                "vms_here": here,
+                "vms_here": plan.active_on(manager, node.nodeid),
                 "vms_to_return": [guest.name for guest in manager.resources if guest.home == node.name],
                 "may_be_switched_off": not objection,
             }

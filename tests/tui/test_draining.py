@@ -49,7 +49,7 @@ def access(feed, proxmox):
 
 @asynccontextmanager
 async def console(cluster, snapshot, size=(80, 24), *, read_only=False):
-    """The cursor is on node3."""
+    """Open the console on that snapshot, and yield its pilot with the cursor on node3."""
     async with Console(cluster, read_only=read_only).run_test(size=size) as pilot:
         await until(pilot, lambda: cluster.feed.publish)
         cluster.feed.say(snapshot)

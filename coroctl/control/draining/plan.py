@@ -84,6 +84,12 @@ def active_on(manager: Manager, node: NodeId) -> list[str]:
     return [load.resource.name for load in workloads(manager) if name in load.resource.nodes and not load.is_off]
 
 
+def occupancy(manager: Manager, node: NodeId) -> str:
+    """Return ``empty``, or what the node still has."""
+    active = active_on(manager, node)
+    return f"still has {listed(labels(manager, active))}" if active else "empty"
+
+
 def obstacle(snapshot: Snapshot, node: NodeId, action: ChangeKind) -> str:
     """Return why the node's state rules the action out; empty if it does not."""
     manager = snapshot.manager
@@ -141,9 +147,7 @@ def planned(snapshot: Snapshot, operation: OperationRequest, forecast: Forecast)
     stopping = [move for move in unplaced if move not in staying]
     stuck = [move for move in staying if drains and _code(move) not in _NOT_BY_HA]
     stops = _sentences(snapshot, "stay-down", stopping)
-    harms = "; ".join(
-        (*stops, *_bans(manager, {move.name for move in stopping}), *_sentences(snapshot, "stays", stuck))
-    )
+    harms = "; ".join((*stops, *_bans(manager, _names(stopping)), *_sentences(snapshot, "stays", stuck)))
     unknowns = "; ".join(ok_to_stop.text(note, snapshot) for note in forecast.unknowns)
     checks = [*_safety_checks(snapshot, operation), _check(FORECAST, unknowns, "the effects are known")]
     if unknowns and not harms:
@@ -154,23 +158,22 @@ def planned(snapshot: Snapshot, operation: OperationRequest, forecast: Forecast)
         checks.append(_stop_check(snapshot, operation, [move.name for move in staying]))
     if operation.reason:
         checks.append(Check(REASON, Verdict.WARN, f"{manager.name} does not record a reason"))
+    affected = changing(forecast)
     commands = tuple(to_drain(manager, manager.name_of(operation.node), ends=not drains))
     effects = (
         *(Effect("command", shlex.join(words)) for words in commands),
         *_effects(snapshot, forecast),
         *(Effect("stops", text) for text in stops),
         *(Effect("stays", text) for text in _sentences(snapshot, "stays", staying)),
-        *(Effect("note", text) for text in _bans(manager, changing(forecast))),
+        *(Effect("note", text) for text in _bans(manager, affected)),
         *(Effect("assumes", ok_to_stop.text(note, snapshot)) for note in forecast.assumptions if note.code != "ceph"),
     )
-    affected = changing(forecast)
     result = _result(snapshot, operation, tuple(checks))._replace(
         effects=effects,
-        nothing="" if affected or unknowns else _nothing(snapshot, manager, operation),
+        nothing="" if affected or unknowns else _why_needless(snapshot, manager, operation),
         interrupts=bool(affected or stopping),
     )
-    names = [frozenset(move.name for move in moves) for moves in (stopping, staying)]
-    return Plan(result, commands, affected, *names)
+    return Plan(result, commands, affected, _names(stopping), _names(staying))
 
 
 def changing(forecast: Forecast) -> frozenset[str]:
@@ -198,7 +201,8 @@ def why_unseen(snapshot: Snapshot) -> str:
     why = why_unreadable(snapshot)
     if snapshot.manager is not None and ("no-dc", "") in snapshot.manager.problems:
         why += "; if a node has just joined or left, try again"
-    return why and f"{snapshot.manager.name if snapshot.manager else 'the cluster manager'} cannot be asked: {why}"
+    name = snapshot.manager.name if snapshot.manager else "the cluster manager"
+    return f"{name} cannot be asked: {why}" if why else ""
 
 
 def _why_inert(snapshot: Snapshot, action: ChangeKind) -> str:
@@ -224,10 +228,11 @@ def _stop_check(snapshot: Snapshot, operation: OperationRequest, staying: list[s
     return Check(OK_TO_STOP, Verdict.PASS, f"nothing is known to speak against stopping {name} afterwards")
 
 
-def _nothing(snapshot: Snapshot, manager: Manager, operation: OperationRequest) -> str:
-    """A drain always goes on, to give the answer of ``ok-to-stop``.
+def _why_needless(snapshot: Snapshot, manager: Manager, operation: OperationRequest) -> str:
+    """Return why there is nothing to do; empty if there is something.
 
-    So does a resume on Proxmox VE, whose queue may hold a request that the node's state does not show yet.
+    A drain always goes on, to give the answer of ``ok-to-stop``. So does a resume on Proxmox VE, whose queue may hold
+    a request that the node's state does not show yet.
     """
     is_at_rest = not any(resource.is_under_way for resource in manager.resources)
     if operation.action in DRAINS or manager.name != "Pacemaker" or not is_at_rest:
@@ -263,6 +268,10 @@ def _sentences(snapshot: Snapshot, code: str, moves: Iterable[Move]) -> list[str
         for group in groups.values()
     )
     return [ok_to_stop.text(note, snapshot) for note in notes]
+
+
+def _names(moves: Iterable[Move]) -> frozenset[str]:
+    return frozenset(move.name for move in moves)
 
 
 def _code(move: Move) -> str:

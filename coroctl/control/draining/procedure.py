@@ -40,9 +40,16 @@ _NOT_RUN: Final = (4, 102, 126, 127)
 """Exit codes that mean no change: Pacemaker's for a lack of rights or of a connection, and the shell's."""
 
 
+def _report(verdict: str, why: str = "", missing: str = "") -> Report:
+    """`Draining.carry_out` adds the duration."""
+    return Report(verdict, why, missing, nodes=(), took_s=0.0, about_master=False)
+
+
 class _Ended(Exception):
+    """The action has ended before the node was drained or resumed."""
+
     def __init__(self, verdict: str, why: str = "", missing: str = "") -> None:
-        self.report = Report(verdict, why, missing, (), 0.0, about_master=False)
+        self.report = _report(verdict, why, missing)
 
 
 class Draining:
@@ -81,8 +88,9 @@ class Draining:
         except _Ended as ended:
             report = ended.report
         except KeyboardInterrupt:
-            why = f"interrupted; the cluster manager carries on. To follow it again: {self._line(operation, preflight)}"
-            report = _Ended("unknown", why).report
+            again = self._command_line(operation, preflight)
+            why = f"interrupted; the cluster manager carries on. To follow it again: {again}"
+            report = _report("unknown", why)
         return report._replace(took_s=self.clock() - begun)
 
     def _plan(self, snapshot: Snapshot, operation: OperationRequest) -> plan.Plan:
@@ -111,14 +119,14 @@ class Draining:
         except _Ended as ended:
             advice = "Nothing was undone"
             if operation.action in plan.DRAINS:
-                way_back = self._line(OperationRequest(ChangeKind.RESUME, operation.node), confirmed)
+                way_back = self._command_line(OperationRequest(ChangeKind.RESUME, operation.node), confirmed)
                 advice = (
                     f"Do not switch {confirmed.name} off, and see coroctl status. To put it back in service: {way_back}"
                 )
             return ended.report._replace(advice=advice)
         if operation.action in plan.DRAINS:
             return self._drained(after, operation, planned)
-        return _Ended("ok", f"{confirmed.name} is in service").report
+        return _report("ok", f"{confirmed.name} is in service")
 
     def _request(self, snapshot: Snapshot, planned: plan.Plan, tell: Callable[[str], object]) -> None:
         for words in planned.commands:
@@ -126,9 +134,8 @@ class Draining:
             try:
                 result = self._cluster.run_manager_command(snapshot, words)
             except CoroctlError as error:
-                raise _Ended(
-                    "unknown", f"{error}; {line} may have run: check coroctl status before you retry"
-                ) from None
+                doubt = f"{error}; {line} may have run: check coroctl status before you retry"
+                raise _Ended("unknown", doubt) from None
             why = f"{words[0]}: {result.message}" if words[0] not in result.message else result.message
             if result.code in _NOT_RUN and words == planned.commands[0]:
                 raise _Ended("refused", why)
@@ -141,7 +148,7 @@ class Draining:
         begun = self.clock()
         unchanged_since = begun
         has_begun = False
-        plans: list[str] = []
+        pending: list[str] = []
         while True:
             snapshot = self.look()
             manager = snapshot.manager
@@ -158,21 +165,21 @@ class Draining:
                     tell(line)
                 is_at_rest = not left or progress.has_failure(manager)
                 if is_at_rest and self.clock() - unchanged_since >= QUIET_S:
-                    plans = self._manager_plans(snapshot, operation)
-                    if not plans and left:
+                    pending = self._pending_steps(snapshot, operation)
+                    if not pending and left:
                         raise _Ended("failed", "; ".join(left))
-                    if not plans:
+                    if not pending:
                         return snapshot
                     unchanged_since = self.clock()
             waited_s = self.clock() - begun
-            missing = "; ".join(left or plans) or "the cluster has not settled"
+            missing = "; ".join(left or pending) or "the cluster has not settled"
             if not has_begun and waited_s >= min(self._timeout_s, BEGIN_S):
                 raise _Ended("unknown", f"the request has had no effect yet, but may still have one: {missing}")
             if waited_s >= self._timeout_s:
                 raise _Ended("ok", missing=missing)
             self.pause(LOOK_S)
 
-    def _manager_plans(self, snapshot: Snapshot, operation: OperationRequest) -> list[str]:
+    def _pending_steps(self, snapshot: Snapshot, operation: OperationRequest) -> list[str]:
         """Return what the manager still intends. A cluster also looks quiet just before the first step."""
         [forecast] = self._cluster.forecast(snapshot, [plan.question(operation)])
         if names := sorted(plan.changing(forecast)):
@@ -185,10 +192,7 @@ class Draining:
         name = named(snapshot, operation.node)
         [forecast] = self._cluster.forecast(snapshot, [ok_to_stop.question([operation.node])])
         answer = ok_to_stop.answer(snapshot, forecast)
-        remaining = labels(manager, plan.active_on(manager, operation.node))
-        state = (
-            f"{name} is {plan.drained_state(manager)}, and {f'still has {listed(remaining)}' if remaining else 'empty'}"
-        )
+        state = f"{name} is {plan.drained_state(manager)}, and {plan.occupancy(manager, operation.node)}"
         is_yes = answer.verdict is ok_to_stop.Verdict.YES
         caution = plan.caution(snapshot, operation.node, planned.stopping)
         if is_yes:
@@ -199,7 +203,7 @@ class Draining:
         # A script switches the node off after a maintenance that has succeeded.
         must_be_safe = operation.action is ChangeKind.MAINTENANCE and plan.OK_TO_STOP not in operation.force
         verdict = "failed" if must_be_safe and (caution or not is_yes) else "ok"
-        return Report(verdict, state, "", (), 0.0, about_master=False, advice=advice, ok_to_stop=answer.verdict.value)
+        return _report(verdict, state)._replace(advice=advice, ok_to_stop=answer.verdict.value)
 
-    def _line(self, operation: OperationRequest, preflight: PreflightResult) -> str:
+    def _command_line(self, operation: OperationRequest, preflight: PreflightResult) -> str:
         return command_line(operation, preflight.name, self._host)

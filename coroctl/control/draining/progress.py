@@ -75,9 +75,8 @@ def _described(manager: Manager, resource: ManagedResource) -> str:
     [name] = labels(manager, [resource.name])
     text = f"{name} {'has' if resource.state == 'failed' else 'is'} {resource.state}"
     if resource.nodes:
-        text += (
-            f" {'from' if resource.state == 'moving' and len(resource.nodes) == 1 else 'on'} {listed(resource.nodes)}"
-        )
+        is_leaving = resource.state == "moving" and len(resource.nodes) == 1
+        text += f" {'from' if is_leaving else 'on'} {listed(resource.nodes)}"
     if resource.promoted:
         text += f", promoted on {listed(resource.promoted)}"
     return f"{text} ({why(resource.cause, resource.detail)})" if resource.cause else text
