@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
-    from coroctl.daemon.hypervisor.start_check import HostView
+    from coroctl.daemon.hypervisor.start_check import Findings, HostView
     from coroctl.daemon.worker_thread import Tasks
 
 ROUND_S = 10.0
@@ -57,8 +57,8 @@ class StartWatch:
         self._news.set()
         self._news = asyncio.Event()
 
-    async def at_once(self, texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
-        """Check these definitions anew, and return the reasons of each. What takes too long is a reason, too."""
+    async def at_once(self, texts: Mapping[str, str]) -> dict[str, Findings]:
+        """Check these definitions anew, and return what is found within `AT_ONCE_S`."""
         needs = {name: needs_of(text) for name, text in texts.items()}
         began = time.monotonic()
         fresh = Freshness(began, since=began)
@@ -66,10 +66,7 @@ class StartWatch:
             view = self._check.view(fresh)
             found = {name: self._check.check(needed, view, fresh) for name, needed in needs.items()}
             if time.monotonic() >= began + AT_ONCE_S or not any(findings.awaited for findings in found.values()):
-                return {
-                    name: (*findings.reasons, *(f"{what} (not checked in time)" for what in findings.awaited))
-                    for name, findings in found.items()
-                }
+                return found
             await _wait(self._news, began + AT_ONCE_S)
 
     async def follow(self) -> None:

@@ -17,10 +17,11 @@ from coroctl.daemon.worker_thread import Tasks, WorkerThread
 from coroctl.decision.vms.types import LACKS, OWNER_LACKS, Notice
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from coroctl.daemon.hypervisor.definition_store import DefinitionStore
     from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
+    from coroctl.daemon.hypervisor.start_check import Findings
     from coroctl.decision.vms.types import ManagedVm
 
 LOOK_S = 0.5
@@ -33,6 +34,13 @@ CONFIGURATION = (
     "/var/lib/libvirt/qemu/snapshot/{}",
     "/var/lib/libvirt/qemu/checkpoint/{}",
 )
+
+
+def _warnings_of(findings: Findings) -> Iterator[str]:
+    if findings.reasons:
+        yield LACKS + ", ".join(findings.reasons)
+    if findings.awaited:
+        yield "it may not start there, because these were not checked in time: " + ", ".join(findings.awaited)
 
 
 class VmWatch:
@@ -114,9 +122,9 @@ class VmWatch:
         return self.definitions.get(name)
 
     async def lacks(self, texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
-        """Return a warning for each of these definitions that this node could not start, or not check in time."""
+        """Return the warnings of each definition: what this node lacks to start it, and could not check in time."""
         found = await self._starts.at_once(texts)
-        return {name: (LACKS + ", ".join(reasons),) for name, reasons in found.items() if reasons}
+        return {name: tuple(_warnings_of(findings)) for name, findings in found.items()}
 
     def _texts(self) -> dict[str, str]:
         """Return the definition with which each managed VM would be started here."""

@@ -96,7 +96,7 @@ class Node:
         await self.until(lambda: self.rounds >= last)
 
     async def lacks(self, text):
-        return "".join((await self.watch.lacks({"web": text})).get("web", ())).removeprefix(LACKS)
+        return "; ".join((await self.watch.lacks({"web": text}))["web"]).removeprefix(LACKS)
 
 
 @pytest.fixture
@@ -314,7 +314,9 @@ async def test_the_preflight_names_what_it_found_and_what_it_could_not_check(nod
             said = await node.lacks(domain(disk(nfs / "a"), disk(tmp_path / "b")))
         finally:
             returns.set()
-        assert said == f"disk {tmp_path}/b, disk {nfs}/a (not checked in time)"
+        assert (
+            said == f"disk {tmp_path}/b; it may not start there, because these were not checked in time: disk {nfs}/a"
+        )
 
 
 async def test_programs_that_hang_run_one_at_a_time(node, tmp_path, monkeypatch):
