@@ -107,7 +107,13 @@ def _starts_and_stops(recorded: Recorded, recoveries: Mapping[int, Clue]) -> Ite
     for start in recorded.of("machine-started"):
         if not any(abs(start.at - at) < SKEW_S for at in shown.get((_machine(start), start.node), ())):
             yield start
-    yield from recorded.of("machine-stopped")
+    yield from (stop for stop in recorded.of("machine-stopped") if not _ends_live_migration(stop, recorded))
+
+
+def _ends_live_migration(stop: Clue, recorded: Recorded) -> bool:
+    """Whether the stop only confirms that the guest has left its former node, so that it never stopped running."""
+    migrations = recorded.near(stop, "machine-migrated")
+    return any(_machine(migration) == _machine(stop) and migration.at <= stop.at for migration in migrations)
 
 
 def _machine(event: Clue) -> str:

@@ -362,6 +362,15 @@ def test_an_outage_of_a_vm_and_its_restart(event: str) -> None:
     ]
 
 
+def test_a_live_migration_is_not_told_as_a_stop() -> None:
+    assert told(
+        record(TWO, 10, "machine-migrated", machine="db"),
+        record(TWO, 10.1, "machine-stopped", machine="db"),
+        record(TWO, 11, "machine-stopped", machine="web"),
+        record(TWO, 90, "machine-stopped", machine="db"),
+    ) == ["node2 stopped web", "node2 stopped db"]
+
+
 def test_a_stop_and_a_start_are_told_with_who_asked_and_the_outcome() -> None:
     assert told(
         record(THREE, 10, "asked", actor="uid 0 at node3", verb="machine stop", text="db"),
