@@ -107,6 +107,12 @@ IN_HISTORY: Final = {
         Row("no-hypervisor/lost", WARNING, "{who} lost the connection to libvirt: {why}"),
         Row("machines", WARNING, "{who}: {text}"),
         Row("machine-crashed", WARNING, "{machine} stopped on {who}: {text}"),
+        Row(
+            "machine-copy-powered-off",
+            WARNING,
+            "{who} powered off a running copy of {machine}, which belongs to another node",
+            "check the guest's file systems, since two copies may have written; move VMs with `coroctl vm move`",
+        ),
         Row("machine-io-error", WARNING, "{machine} on {who}: {text}"),
         Row("inventory-set-aside", WARNING, "{who} had the VM inventory of another cluster, and moved it to {folder}"),
         Row("machine-autostart", WARNING, "{who} cannot disable autostart of {machine}: {why}; {text}"),

@@ -356,9 +356,13 @@ class NodeHypervisor:
         await self._driver.pause(vm)
 
     async def _destroy(self, vm: ManagedVm) -> None:
+        before = self._shown(vm)
         with contextlib.suppress(HypervisorError):  # nothing may keep a VM running that another node owns
             await self._store.make_persistent(vm)
         await self._driver.destroy(vm)
+        # A paused or stopped copy is the usual remainder of a move or a recovery. A running one may have written.
+        if before is not None and before.state is State.RUNNING:
+            self._note("machine-copy-powered-off", machine=vm.name)
         await self._store.remove(vm)
         self._watch.forget(vm.name)
 

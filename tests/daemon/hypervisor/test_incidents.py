@@ -52,6 +52,17 @@ async def test_a_stop_is_logged_once_with_its_reason(virsh):
         ]
 
 
+@pytest.mark.parametrize("is_paused", [False, True])
+async def test_only_a_copy_that_was_running_is_removed_with_a_warning(virsh, is_paused):
+    async with owning() as (side, received):
+        await ordered(side, received, VmCommand.START, VM)
+        if is_paused:
+            await ordered(side, received, VmCommand.PAUSE, VM)
+        side.manages(frozenset())
+        assert await ordered(side, received, VmCommand.DESTROY, VM) == Done(7)
+        assert ("machine-copy-powered-off machine=vm1" in logged(received)) is not is_paused
+
+
 async def test_a_guest_is_powered_off_after_the_time_that_is_set_now(virsh, monkeypatch):
     monkeypatch.setattr(libvirt.virDomain, "shutdown", lambda _: None)
     async with owning() as (side, received):
