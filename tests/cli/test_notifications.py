@@ -11,7 +11,7 @@ from coroctl.cli.notifications.options import Options, completed
 from coroctl.cli.notifications.verdicts import RESTLESS_LOOKS, STEADY_LOOKS, Verdicts
 from coroctl.cli.notifications.webhook import chat_message
 from coroctl.model import NodeStatus, Trouble
-from tests.alarms.build import NOW, SERVED, TWO, WELL, changed
+from tests.alarms.build import NOW, ONE, SERVED, TWO, WELL, changed
 
 TEMPLATE = (Path(__file__).parents[2] / "packaging/watch.toml").read_text()
 GONE = changed(TWO, status=NodeStatus.LEFT, links=())
@@ -35,7 +35,23 @@ CALM = [WELL] * STEADY_LOOKS
 def test_which_verdicts_are_sent(snapshots, words):
     verdicts = Verdicts()
     taken = [verdicts.take(snapshot, all_alarms(snapshot, NOW)) for snapshot in snapshots]
-    assert [verdict.word for verdict in taken if verdict] == words
+    assert [message.verdict.word for message in taken if message] == words
+
+
+@pytest.mark.parametrize(
+    ("masters", "changes"),
+    [
+        pytest.param([ONE, TWO, ONE], ["", "n1 to n2", "n2 to n1"], id="there and back"),
+        pytest.param([ONE, None, TWO], ["", "", "n1 to n2"], id="after an outage"),
+        pytest.param([ONE, None, ONE], ["", "", ""], id="the same master returns"),
+        pytest.param([None, TWO], ["", ""], id="no former master is known"),
+    ],
+)
+def test_a_message_says_how_the_master_has_changed(masters, changes):
+    verdicts = Verdicts()
+    snapshots = [WELL._replace(mastership=SERVED._replace(master=master)) for master in masters]
+    taken = [verdicts.take(snapshot, all_alarms(snapshot, NOW)) for snapshot in snapshots for _ in range(STEADY_LOOKS)]
+    assert [str(message).partition("; the master changed from ")[2] for message in taken if message] == changes
 
 
 def test_a_text_mentions_nobody_in_a_chat():

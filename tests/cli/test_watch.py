@@ -223,7 +223,8 @@ async def test_a_chat_gets_one_message_for_a_failover_and_one_for_the_repair():
     assert refused == first
     assert first["text"].startswith("VMmanager: SERVING, node1 serves")
     assert failover["text"].startswith("VMmanager: AT RISK, node2 serves")
-    assert "\nTo do: " in failover["text"]
+    assert "; the master changed from node1 to node2\nTo do: " in failover["text"]
+    assert "changed" not in first["text"] + repair["text"]
     assert repair["text"].startswith("VMmanager: SERVING, node2 serves")
 
 

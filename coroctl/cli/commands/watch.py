@@ -156,9 +156,10 @@ class News:
         begun, over = self.alarms.take(snapshot, alarms, now)
         yield from (Event(raised_line(alarm), Hook.ALARM, _details(alarm)) for alarm in begun)
         yield from (Event(cleared_line(alarm), Hook.RESOLVED, _details(alarm)) for alarm in over)
-        if self._verdicts is not None and (verdict := self._verdicts.take(snapshot, alarms)):
-            text = f"{self.cluster}: {verdict}" if self.cluster else str(verdict)
-            yield Event(text, Hook.VERDICT, {"text": text, "todo": verdict.next.text if verdict.next else ""})
+        if self._verdicts is not None and (message := self._verdicts.take(snapshot, alarms)):
+            text = f"{self.cluster}: {message}" if self.cluster else str(message)
+            step = message.verdict.next
+            yield Event(text, Hook.VERDICT, {"text": text, "todo": step.text if step else ""})
 
 
 def _details(one: Standing) -> Mapping[str, str]:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.analysis.alarms import Alarm, folded, judge
 from coroctl.analysis.alarms.verdict import CRITICAL, ClusterVerdict, code_of
 from coroctl.analysis.alarms.vms import NOT_RUNNING
+from coroctl.model import named
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -30,6 +31,15 @@ class _Situation(NamedTuple):
     """The codes of the alarms about VMs that are not running, which another fault must not hide."""
 
 
+class Message(NamedTuple):
+    verdict: ClusterVerdict
+    change: str
+    """From which node to which the master role has moved since a message last named a master; empty if it has not."""
+
+    def __str__(self) -> str:
+        return "; ".join(filter(None, (str(self.verdict), self.change)))
+
+
 class Verdicts:
     """The first situation is reported, too: the cluster may have failed while nobody was watching."""
 
@@ -38,9 +48,10 @@ class Verdicts:
         self._last: _Situation | None = None
         self._steady_looks = 0
         self._differing_looks = 0
+        self._reported_master: NodeId | None = None
 
-    def take(self, snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict | None:
-        """Return the verdict if a message about it is due. Each call is one look."""
+    def take(self, snapshot: Snapshot, alarms: Sequence[Alarm]) -> Message | None:
+        """Return a message if one is due. Each call is one look."""
         verdict = judge(snapshot, folded(alarms))
         is_all_clear = verdict.work is None and not alarms
         vms = frozenset(alarm.code for alarm in alarms if alarm.code in NOT_RUNNING)
@@ -59,4 +70,14 @@ class Verdicts:
             return None
         self._reported = situation
         self._differing_looks = 0
-        return verdict
+        return Message(verdict, self._change_of_master(snapshot))
+
+    def _change_of_master(self, snapshot: Snapshot) -> str:
+        """Word the change, and remember the master, also across messages about an outage."""
+        if snapshot.master is None:
+            return ""
+        former = self._reported_master
+        self._reported_master = snapshot.master
+        if former is None or former == snapshot.master:
+            return ""
+        return f"the master changed from {named(snapshot, former)} to {named(snapshot, snapshot.master)}"
