@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.errors import CoroctlError, HostError
+from coroctl.setup.hosts import packages
 from coroctl.setup.hosts.long_work import reported
 from coroctl.setup.steps import Copy, Run, Step
 from coroctl.shell_commands import word
@@ -54,7 +55,7 @@ def carry_out(
         done = 0
         try:
             for place, action, host in work:
-                with reported(f"still running on {hosts[host].name}"):
+                with reported(_activity(step, hosts[host])):
                     _perform(action, hosts[host], hosts, progress, f"{mark}-{place}")
                 done += 1
             if isinstance(step, Task):
@@ -66,6 +67,13 @@ def carry_out(
             order = [host for *_, host in work]
             states = _states(hosts, number, order[:done], order[done:], units)
             raise StepFailed(f"step {number} ({plain(step.title)}) failed: {error}", states) from None
+
+
+def _activity(step: Step | Task, login: Login) -> str:
+    """Return what the step is waiting for on that host. apt prints nothing, even while another apt has its lock."""
+    if step.title == packages.TITLE:
+        return f"waiting for apt on {login.name} to get its lock and install the packages"
+    return f"still running on {login.name}"
 
 
 def _perform(action: Action, login: Login, hosts: Mapping[str, Login], progress: Progress | None, mark: str) -> None:

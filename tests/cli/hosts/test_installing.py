@@ -47,6 +47,20 @@ def test_long_commands_and_tasks_are_reported_while_they_run(shell, monkeypatch,
     assert task_reported.is_set()
 
 
+def test_the_installation_says_that_it_waits_for_apt(shell, monkeypatch, tmp_path):
+    lines = []
+
+    def notice(line, **_):
+        lines.append(line)
+        (tmp_path / "reported").touch()
+
+    monkeypatch.setattr(long_work, "EVERY_S", 0.01)
+    monkeypatch.setattr(long_work, "print", notice, raising=False)
+    command = Run(("a",), f"timeout 30 sh -c 'until [ -e {tmp_path}/reported ]; do :; done'")
+    carry_out([Step(packages.TITLE, (command,))], {"a": shell()})
+    assert lines[0].startswith("  waiting for apt on a to get its lock and install the packages (")
+
+
 def test_a_purge_removes_the_record_and_only_the_keys_of_a_backup(tmp_path):
     backup = "backups/coroctl-init-1f"
     kept = {
