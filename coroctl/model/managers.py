@@ -204,6 +204,8 @@ class Manager(NamedTuple):
     of corosync's membership; or ``stale``, if the node is listed as online but no longer writes."""
     ring: int | None = None
     """The number of corosync's membership when /etc/pve was read; None if not known."""
+    offline_in_standby: tuple[str, ...] = ()
+    """The names of Pacemaker's offline nodes that are in standby, which their state does not show."""
 
     @property
     def is_read_only(self) -> bool:

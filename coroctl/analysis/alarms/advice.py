@@ -19,11 +19,13 @@ if TYPE_CHECKING:
 
     from coroctl.catalogue.alarms.row import AlarmRow
     from coroctl.catalogue.row import Names
-    from coroctl.model import Mastership, Node, Snapshot
+    from coroctl.model import Mastership, Node, NodeId, Snapshot
 
 _HAS_FAILED = ("promotion-failed", "has-failed")
 _BETWEEN_WAITS = (*ELECTION_STEPS, "manager.fails-everywhere", "manager.failed/vacant")
 """These alarms replace that of a wait for data while the lease moves to the failed node and back."""
+_OFFLINE = ("node", "node/never-seen")
+"""Their own advice is for a node that has failed."""
 _DRAINED = ("pacemaker.standby", "proxmox.maintenance")
 """Their own advice is for a remote node, and for a cluster on which ``resume`` goes to corolistener."""
 
@@ -51,6 +53,9 @@ def advised(row: AlarmRow, fields: Mapping[str, Any], snapshot: Snapshot, names:
     if row.key in _BETWEEN_WAITS and (failed := _failed_with_unsent_commits(snapshot)):
         template = instead.FAILED_NODE_IS_RETRIED
         more = {"failed": failed.nodeid}
+    elif row.key in _OFFLINE and (mode := _drained_mode(snapshot, fields["node"])):
+        template = instead.DRAINED_AND_OFF
+        more = {"mode": mode}
     elif row.command and snapshot.mastership is not None:
         template, more = _instead(row.command, fields, snapshot, snapshot.mastership)
     if not template:
@@ -72,16 +77,31 @@ def _instead(
     if command == "promote":
         return _for_a_switchover(snapshot, mastership)
     if command == "maintenance" and node:
-        return _for_an_end(snapshot, node), {}
+        return _for_an_end(snapshot, node)
     return instead.NO_HOLDER if command == "node add" and mastership.lease is None else "", {}
 
 
-def _for_an_end(snapshot: Snapshot, node: Node) -> str:
+def _for_an_end(snapshot: Snapshot, node: Node) -> tuple[str, dict[str, Any]]:
+    """A run of ``maintenance --all`` returns its nodes itself, and ending the maintenance of one would disturb it."""
     if node.maintenance is not None and node.maintenance.stage is Stage.COMMAND:
-        return instead.COMMAND_STARTED
+        return instead.COMMAND_STARTED, {}
+    is_in_run = node.maintenance is not None and node.maintenance.rolling
     if node.role is None:
-        return instead.NOT_BACK
-    return instead.WITH_VMS if snapshot.vm_summary and snapshot.vm_summary.managed else ""
+        return instead.IN_A_RUN if is_in_run else instead.NOT_BACK, {}
+    has_vms = snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
+    if is_in_run:
+        return instead.IN_A_RUN_OR_CANCEL, {"cold": instead.COLD if has_vms else ""}
+    return instead.WITH_VMS if has_vms else "", {}
+
+
+def _drained_mode(snapshot: Snapshot, nodeid: NodeId) -> str:
+    """Return the mode in which Pacemaker or Proxmox VE keeps an offline node out of service; empty if there is none."""
+    manager = snapshot.manager
+    if manager is None:
+        return ""
+    if is_proxmox(snapshot):
+        return "maintenance" if manager.state_of(nodeid) == "maintenance" else ""
+    return "standby" if manager.name_of(nodeid) in manager.offline_in_standby else ""
 
 
 def _for_a_switchover(snapshot: Snapshot, mastership: Mastership) -> tuple[str, dict[str, Any]]:

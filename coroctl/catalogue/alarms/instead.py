@@ -25,10 +25,16 @@ NO_HOLDER: Final = "bring a majority of the nodes online, with corolistener runn
 NOT_BACK: Final = (
     "when the work is done, start {node:node} and its corolistener, then run coroctl maintenance {node:node word} --end"
 )
-WITH_VMS: Final = "{advice} (with --cold if VMs cannot move live)"
+COLD: Final = "(with --cold if VMs cannot move live)"
+WITH_VMS: Final = f"{{advice}} {COLD}"
 COMMAND_STARTED: Final = (
     "the command of maintenance --all was started for {node:node}: let that run go on or, if it has stopped,"
     " run it again"
+)
+IN_A_RUN: Final = "maintenance --all has reached {node:node}: let that run go on or, if it has stopped, run it again"
+IN_A_RUN_OR_CANCEL: Final = f"{IN_A_RUN} or cancel it with coroctl maintenance --all --end[ {{cold}}]"
+DRAINED_AND_OFF: Final = (
+    "{node:node} is in {mode}: if it is being rebooted, wait until it is back; otherwise find out why it is offline"
 )
 SWITCH_OVER: Final = "switch over to put the change into use: coroctl promote {successor:node word}"
 SWITCH_OVER_AND_BACK: Final = (

@@ -25,6 +25,8 @@ OUTSIDE_UNITS: Final = {
 }
 """These replace the templates that would blame a unit, or lead only to its log, when no unit has failed."""
 
+_LET_RUN_GO_ON: Final = "let maintenance --all go on or, if it has stopped, run it again"
+
 STEPS_INSTEAD: Final = {
     instead.RESUME: "to end that: coroctl resume {node:node word}",
     instead.ON_PROXMOX["resume"]: "set suspended: off in /etc/pve/corosync.conf",
@@ -40,7 +42,10 @@ STEPS_INSTEAD: Final = {
     instead.NO_HOLDER: "bring a majority of the nodes online, with corolistener running",
     instead.NOT_BACK: "when it is back: coroctl maintenance {node:node word} --end",
     instead.WITH_VMS: "{advice}",
-    instead.COMMAND_STARTED: "let maintenance --all go on or, if it has stopped, run it again",
+    instead.COMMAND_STARTED: _LET_RUN_GO_ON,
+    instead.IN_A_RUN: _LET_RUN_GO_ON,
+    instead.IN_A_RUN_OR_CANCEL: _LET_RUN_GO_ON,
+    instead.DRAINED_AND_OFF: "it is in {mode}: if it is being rebooted, wait for it",
     instead.SWITCH_OVER: "switch over: coroctl promote {successor:node word}",
     instead.SWITCH_OVER_AND_BACK: "switch over to {successor:node}, and back",
     instead.NO_SUCCESSOR: "first make another node able to take over",

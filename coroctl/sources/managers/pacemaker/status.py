@@ -163,7 +163,9 @@ def read(text: str, configuration: str = "", zone: tzinfo = UTC, hidden: str = "
     fitness = tuple(attributes.fitness(told, known, _parsed(hidden or "<nodes/>")))
     found = resources(told, config, states, obstacle, attributes.Factors(told, known, fitness))
     manager = Manager(NAME, tuple(facts), tuple(nodes), tuple(problems), found, tuple(others), changed)
-    manager = manager._replace(fitness=fitness, last_change=_last_change(told))
+    manager = manager._replace(
+        fitness=fitness, last_change=_last_change(told), offline_in_standby=_offline_in_standby(told)
+    )
     if config is None:
         return manager._replace(unexamined="cibadmin cannot read the configuration")
     problems += shortfalls(found, told, config, states)
@@ -197,6 +199,13 @@ def _parsed(text: str) -> Element:
 def _state(node: Element) -> str:
     flags = {**node.attrib, "offline": "true" if node.get("online") == "false" else "false"}
     return next((state for state in _STATES if flags.get(state) == "true"), "online")
+
+
+def _offline_in_standby(told: Element) -> tuple[str, ...]:
+    """Return `Manager.offline_in_standby`. A standby that a failed resource has caused is not planned work."""
+    in_standby = told.iterfind("nodes/node[@standby='true']")
+    offline = (node for node in in_standby if _state(node) == "offline")
+    return tuple(node.get("name", "") for node in offline if node.get("standby_onfail") != "true")
 
 
 def _facts(told: Element, dc: Element) -> Iterator[tuple[str, str]]:
