@@ -335,6 +335,21 @@ def test_a_check_of_the_configuration_is_no_stop():
     assert Cluster().corosync(100, 1, *said).causes() == ["likely logged/cause node1"]
 
 
+def test_the_meaning_of_an_old_message_is_told_as_the_past():
+    def cause(message):
+        [incident] = Cluster().log(100, 1, f"pacemaker-schedulerd[70]: {message}").analysis().incidents
+        return text.cause(incident)
+
+    assert cause("error: Resource start-up disabled since no STONITH resources have been defined") == (
+        'The cause is likely, not proven: at that time, the message meant "No resource starts, because fencing is '
+        'required and no fence device exists".'
+    )
+    assert cause("warning: Node node2 is unclean but cannot be fenced") == (
+        'At that time, the message meant "This node should be fenced and cannot be, so its resources start '
+        'nowhere else". The cause has not been determined.'
+    )
+
+
 def test_text_from_logs_cannot_reach_the_terminal():
     [incident] = noted('node-check-fails why="a\\u001b[2Jb"').analysis().incidents
     assert "a\\x1b[2Jb" in text.cause(incident)
