@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coroctl.analysis.history.incidents.states import state_at
-from tests.incidents.logs import ZERO, Cluster, told
+from tests.incidents.logs import ZERO, Cluster, spaced, told
 
 
 def night():
@@ -36,6 +36,56 @@ def test_wrong_clocks_are_corrected(clocks):
 def test_the_offset_is_reported():
     assert night().analysis(clocks=CLOCKS["time zone"]).offsets == {"node2": -7200}
     assert night().analysis().offsets == {}
+
+
+def set_up_anew(*, reuses_rings):
+    """Stop corosync everywhere, start a new cluster in another order, and cut the power of node1."""
+    cluster = Cluster()
+
+    def start(at, second, third):
+        for node in cluster.nodes:
+            cluster.start(at, node)
+        cluster.join(at + 2, [1], [second]).join(at + 4, [1, second], [third])
+
+    def record(at, members):
+        ring = f"{min(members)}.{cluster.ring:x}"
+        for node in members:
+            cluster.event(at, node, f'members nodes="{spaced(members)}" ring={ring} quorate=yes')
+
+    start(10, 3, 2)
+    for node in cluster.nodes:
+        cluster.corosync(100 + node, node, "[MAIN  ] Node was shut down by a signal")
+        if others := [other for other in cluster.nodes if other > node]:
+            cluster.form(100.1 + node, others, left=[node], announced=True)
+    if reuses_rings:
+        cluster.ring = 0
+    start(400, 2, 3)
+    record(404, [1, 2, 3])
+    cluster.lose(900, [2, 3], [1])
+    record(906.6, [2, 3])
+    return cluster.boot(1000, 1, [2, 3])
+
+
+@pytest.mark.parametrize(("logs", "cause"), [([1, 2, 3], "likely down/crashed"), ([2, 3], "unknown down/silent")])
+def test_ring_ids_that_a_new_cluster_uses_again_show_no_wrong_clock(logs, cause):
+    analysis = set_up_anew(reuses_rings=True).analysis(logs)
+    assert analysis.offsets == {}
+    assert [told(one) for one in analysis.incidents if not one.is_planned] == [f"{cause} node1"]
+    assert outline(analysis) == outline(set_up_anew(reuses_rings=False).analysis(logs))
+
+
+def test_a_wrong_clock_is_corrected_in_a_cluster_that_was_set_up_anew():
+    analysis = set_up_anew(reuses_rings=True).analysis(clocks={2: lambda at: at + 60})
+    assert analysis.offsets == {"node2": 60}
+    assert outline(analysis) == outline(set_up_anew(reuses_rings=False).analysis())
+
+
+def test_terms_that_a_new_cluster_uses_again_show_no_wrong_clock():
+    cluster = Cluster()
+    for at, tenure, voters in ((100, "1/1", [1, 3]), (200, "2/3", [1, 3]), (900, "1/1", [1, 2])):
+        for node in voters:
+            cluster.event(at, node, f"granted tenure={tenure}")
+    assert cluster.analysis().offsets == {}
 
 
 def test_node_ids_are_learnt_from_the_logs():

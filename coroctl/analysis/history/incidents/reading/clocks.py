@@ -2,10 +2,12 @@
 
 All members log a new membership within milliseconds, with the same ring ID. Such anchors show a clock's offset, be it
 drift or a time zone. Where the offset differs between two anchors, the clock was stepped in between.
+A cluster that is set up anew may use the same IDs again, so those of the former cluster are no anchors.
 """
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from itertools import pairwise
@@ -29,6 +31,18 @@ NEARBY_S: Final = 30.0
 RINGS: Final = frozenset({"membership-left", "membership-joined", "membership-unchanged", "members"})
 _STEPS: Final = frozenset({"clock-stepped", "clock-changed"})
 _STARTS: Final = frozenset({"machine-started", "journal-unclean", "corosync-started"})
+_RING_NUMBER: Final = re.compile(r".*[.:]([0-9a-f]{1,20})")
+"""Corosync 2 writes it in decimal after an address. Read as hexadecimal, such numbers keep their order."""
+_TERM_NUMBER: Final = re.compile(r"([0-9]{1,20})/")
+
+
+class _Mark(NamedTuple):
+    """A ring or an election in a log."""
+
+    place: int
+    name: str
+    number: int | None
+    """It only grows, unless the cluster is set up anew."""
 
 
 class _Log(NamedTuple):
@@ -165,30 +179,66 @@ def _logs(clues: Sequence[Clue]) -> list[_Log]:
     found: dict[tuple[str, bool], list[Clue]] = defaultdict(list)
     for clue in clues:
         found[clue.node, clue.recorded].append(clue)
-    return [_Log(node, own, _anchors(own)) for (node, _), own in found.items()]
+    marks = {key: (list(_rings(own)), list(_terms(own))) for key, own in found.items()}
+    former = {name for key, kinds in marks.items() for own in kinds for name in _of_former_cluster(found[key], own)}
+    return [_Log(key[0], own, _anchors(own, *marks[key], former)) for key, own in found.items()]
 
 
-def _anchors(clues: Sequence[Clue]) -> dict[str, int]:
-    """Return the rings of a log. One that has none is anchored by the elections that it took part in."""
-    rings: dict[str, int] = {}
-    terms: dict[str, int] = {}
-    out_of_touch = is_alone = False
+def _rings(clues: Sequence[Clue]) -> Iterator[_Mark]:
+    """Yield the rings of a log that other nodes may have, too."""
+    is_alone = False
     for place, clue in enumerate(clues):
         if clue.code == "corosync-started":
             is_alone = True  # Its first ring has no other member, and with a default configuration the same ID on all.
         elif clue.code in RINGS:
             if not is_alone:
-                rings.setdefault(f"ring {clue.fields.get('ring')}", place)
+                ring = str(clue.fields.get("ring"))
+                number = _RING_NUMBER.fullmatch(ring)
+                yield _Mark(place, f"ring {ring}", int(number[1], 16) if number else None)
             is_alone = False
-        elif clue.code in ("lease-lost", "suspended"):
+
+
+def _terms(clues: Sequence[Clue]) -> Iterator[_Mark]:
+    """Yield the elections that a node took part in."""
+    out_of_touch = False
+    for place, clue in enumerate(clues):
+        if clue.code in ("lease-lost", "suspended"):
             out_of_touch = True  # Its next vote may be for a master that the others elected long before.
         elif clue.code in ("claimed", "granted"):
             if not out_of_touch:
-                terms.setdefault(f"term {clue.fields.get('tenure')}", place)
+                tenure = str(clue.fields.get("tenure"))
+                number = _TERM_NUMBER.match(tenure)
+                yield _Mark(place, f"term {tenure}", int(number[1]) if number else None)
             out_of_touch = False
+
+
+def _of_former_cluster(clues: Sequence[Clue], marks: Sequence[_Mark]) -> list[str]:
+    """Return the names of the rings or terms that a log has from before their numbers last started again."""
+    count = 0
+    for position, (before, mark) in enumerate(pairwise(marks), 1):
+        if before.number is None or mark.number is None or mark.number > before.number:
+            continue
+        if clues[mark.place].recorded:
+            is_new = mark.number < before.number  # corolistener may record one ring or term several times
+        else:  # Without a start in between, the lines are only out of order.
+            is_new = any(clue.code == "corosync-started" for clue in clues[before.place : mark.place])
+        if is_new:
+            count = position
+    return [mark.name for mark in marks[:count]]
+
+
+def _anchors(clues: Sequence[Clue], rings: Sequence[_Mark], terms: Sequence[_Mark], former: set[str]) -> dict[str, int]:
+    """Return the rings of a log. One that has none is anchored by the elections that it took part in.
+
+    A name in `former` may stand for two moments, and the time between them would pass for the error of a clock.
+    """
     late = sorted(clue.at for clue in clues if clue.code in ("incarnation", "stalled"))
 
-    def timely(anchors: dict[str, int]) -> dict[str, int]:
+    def timely(marks: Sequence[_Mark]) -> dict[str, int]:
+        anchors: dict[str, int] = {}
+        for mark in marks:
+            if mark.name not in former:
+                anchors.setdefault(mark.name, mark.place)
         return {
             key: place
             for key, place in anchors.items()
