@@ -276,6 +276,11 @@ def test_an_outdated_configuration_is_no_planned_stop():
     assert older_configuration().causes([2]) == ["likely left-in-order node1", "likely left-at-once node1"]
 
 
+def test_links_that_go_down_after_a_clean_leave_are_no_network_fault():
+    cluster = Cluster().form(100, [2, 3], left=[1], announced=True).links(101, 2, [1]).links(101.7, 3, [1])
+    assert cluster.causes([2, 3]) == ["likely left-in-order node1"]
+
+
 def test_a_node_that_exits_as_it_joins_takes_no_quorum():
     cluster = older_configuration()
     cluster.lines[1] = [(at + 0.01, line) for at, line in cluster.lines[1] if "primary component" not in line]

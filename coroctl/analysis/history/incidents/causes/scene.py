@@ -271,6 +271,8 @@ class Scene:
 
     def lost_only_some(self) -> Found:
         """Its links to some survivors went down, and a log shows that those to others did not."""
+        if not self.signs and self.left_in_order():
+            return []  # Its links go down because it has left, and each survivor notices that at another time.
         about = self.facts.find("link-down", self.node, self.begin - TOGETHER_S, self.noticed + SLACK_S)
         down = [one for one in (*about, *self.lost_links()) if not one.recorded]
         peers = {one.node if one.observer == self.node else one.observer for one in down}
