@@ -29,6 +29,17 @@ def test_what_corosync_says_about_every_fault_is_not_unusual():
     assert shown(cut_off()) == []
 
 
+def test_an_undetermined_cause_refers_to_the_unusual_lines_if_there_are_some():
+    def cause(cluster):
+        analysis = cluster.analysis()
+        return text.cause(Nearby(analysis, cluster.evidence().rare).added(analysis.incidents[-1]))
+
+    cluster = Cluster().event(5000, 1, 'alarm what=service text="the service failed" detail="nginx.service has ended"')
+    assert cause(cluster).endswith(" The cause has not been determined.")
+    cluster.log(4999, 1, 'nginx[80]: nginx: [emerg] unknown directive "lisen" in /etc/nginx/nginx.conf:12')
+    assert cause(cluster).endswith(" The cause has not been determined, but the unusual lines may show it.")
+
+
 @pytest.mark.parametrize("every_s", [7, 300, 1249])
 def test_a_routine_error_is_not_unusual(every_s):
     cluster = cut_off().log(4990, 3, TELLING)

@@ -91,7 +91,8 @@ def cause(incident: Incident) -> str:
     """Return the cause and how certain it is or, for a symptom, its details."""
     because = filled(CAUSES[incident.cause.code].because, _fields(incident)).strip()
     if incident.cause.is_symptom:
-        return f"{because and f'{because}. '}The cause has not been determined."
+        hint = ", but the unusual lines may show it" if incident.unusual else ""
+        return f"{because and f'{because}. '}The cause has not been determined{hint}."
     lead = _CERTAINTY[incident.certainty]
     if incident.is_planned:
         lead = "This was planned" if incident.certainty is Certainty.KNOWN else "This was probably planned"
