@@ -148,3 +148,18 @@ def test_an_outage_that_counts_from_the_end_of_a_switchover_is_no_part_of_it():
     switchover, failure = cluster.analysis().incidents
     assert switchover.end is not None
     assert {step.code for step in failure.steps} == {"address-unreachable", "master-unreachable"}
+
+
+def test_a_service_that_breaks_long_after_a_failover_is_an_outage_of_its_own():
+    cluster = Cluster().event(10, 1, 'step step="add address"').event(10.5, 1, "master").lose(100, [2, 3], [1])
+    cluster.event(101.2, 2, 'step step="add address" silent_ms=1200').event(101.9, 2, "master")
+    cluster.event(102, 2, "service-answers downtime_ms=2000")
+    cluster.event(400, 2, 'alarm what=service detail="web.service has ended"')
+    cluster.event(400.2, 2, 'step-error step="start the manager" why=broken').event(400.8, 2, "step step=disarm")
+    cluster.event(400.9, 2, "hand-over to=3").event(401, 3, 'step step="add address" silent_ms=301000')
+    cluster.event(401.2, 3, 'step-error step="start the manager" why=broken')
+    cluster.event(401.7, 3, "alarm what=promotion detail=broken").event(401.8, 3, "step step=disarm")
+    assert [text.summary(one) for one in cluster.analysis(until=500).incidents] == [
+        "node1 failed; node2 took over in 2.0 s; still offline",
+        "the service does not start on node2 and node3",
+    ]

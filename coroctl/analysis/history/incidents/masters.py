@@ -203,8 +203,9 @@ class Masters:
         gap = self._gap or Gap(self._master, self._since, fact.at, measured=False)
         if self._gap is None:
             self.gaps.append(gap)
-        if "silent_ms" in fact.fields:
-            heard = fact.at - fact.number("silent_ms") / 1000
+        heard = fact.at - fact.number("silent_ms") / 1000
+        # After a hand-over, the field still counts from the last master that fell silent, however long ago that was.
+        if "silent_ms" in fact.fields and heard >= gap.since - HAND_OVER_S:
             if fact.node == gap.former and heard - gap.begin > DETECTION_S:
                 gap.former = ""  # A node whose events are missing was master in between.
             gap.begin, gap.measured = heard, True
