@@ -201,6 +201,17 @@ def test_how_long_the_address_has_been_silent() -> None:
     assert node.recent_history.silent_us(node.now) == node.now - given_up == 30_000
 
 
+def test_a_hand_over_is_not_dated_from_a_master_that_died_earlier() -> None:
+    node = Watched()
+    node.hear(TWO, HOLDER._replace(serving=True))
+    node.feed(Tick(), 300 * SECOND)
+    node.hear(THREE, HOLDER._replace(serving=True))
+    node.feed(Tick(), 150_000)
+    node.hear(THREE, HOLDER)
+    node.feed(Tick(), 30_000)
+    assert node.recent_history.silent_us(node.now) == 30_000
+
+
 def test_a_holder_that_does_not_serve_is_no_master() -> None:
     node = Watched()
     node.hear(TWO, HOLDER)

@@ -151,6 +151,8 @@ class RecentHistory:
                 lease_id = newer(lease_id, peer.advertised.lease_id)
                 served = served or now - self.contacts[node].at <= peer.advertised.lease_us
         self.unserved_at = None if served else self.unserved_at or wall
+        # The last heartbeat of a dead master goes on saying that it serves, also after a later master has stopped.
+        signs = [at for at in signs if self._served_at is None or at >= self._served_at]
         if signs:
             self._served_at = max(signs)
         elif self._serves and self._served_at is not None and now - self._served_at < HEARD_US:

@@ -204,7 +204,7 @@ class Masters:
         if self._gap is None:
             self.gaps.append(gap)
         heard = fact.at - fact.number("silent_ms") / 1000
-        # After a hand-over, the field still counts from the last master that fell silent, however long ago that was.
+        # Before 0.3.0, the field of a hand-over counted from the last master that fell silent, however long ago.
         if "silent_ms" in fact.fields and heard >= gap.since - HAND_OVER_S:
             if fact.node == gap.former and heard - gap.begin > DETECTION_S:
                 gap.former = ""  # A node whose events are missing was master in between.
