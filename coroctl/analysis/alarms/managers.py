@@ -13,7 +13,7 @@ from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.managers import why
 from coroctl.catalogue.alarms.pacemaker import UNFENCEABLE
 from coroctl.model import NodeStatus
-from coroctl.words import guest_label
+from coroctl.words import guest_label, listed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -211,9 +211,10 @@ def _resource(kind: str, resource: ManagedResource, guest: str) -> Finding:
             key += "/failure"
         elif resource.cause in ("banned", "probe"):
             # Clearing a member has no effect on a ban of its group. Without the configuration, no ban is known.
-            banned = next((ban.resource for ban in resource.bans if not ban.prefers), "")
-            fields["banned"] = banned or resource.name
-            fields["parent"] = "" if banned else resource.parent
+            banned = list(dict.fromkeys(ban.resource for ban in resource.bans if not ban.prefers))
+            first, *others = banned or (resource.name, resource.parent)
+            fields["banned"] = first
+            fields["parent"] = listed(others) if any(others) else ""
             key += f"/{resource.cause}"
         if resource.kind == "fence-device":
             key = "pacemaker.fence-device-stopped"

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.forecast.values import Forecast, Move
     from coroctl.control.operations import OperationRequest
-    from coroctl.model import Manager, NodeId, Snapshot
+    from coroctl.model import Ban, Manager, NodeId, Snapshot
 
 DRAINS: Final = (ChangeKind.SUSPEND, ChangeKind.MAINTENANCE)
 ACTIONS: Final = (*DRAINS, ChangeKind.RESUME, ChangeKind.MAINTENANCE_END)
@@ -147,7 +147,10 @@ def planned(snapshot: Snapshot, operation: OperationRequest, forecast: Forecast)
     stopping = [move for move in unplaced if move not in staying]
     stuck = [move for move in staying if drains and _code(move) not in _NOT_BY_HA]
     stops = _sentences(snapshot, "stay-down", stopping)
-    harms = "; ".join((*stops, *_bans(manager, _names(stopping)), *_sentences(snapshot, "stays", stuck)))
+    node_name = manager.name_of(operation.node)
+    # Neither a pin nor a ban from the node that is being emptied keeps a resource down.
+    obstacles = [ban for ban in _bans(manager, _names(stopping)) if not ban.prefers and ban.node != node_name]
+    harms = "; ".join((*stops, *_ban_sentences(obstacles), *_sentences(snapshot, "stays", stuck)))
     unknowns = "; ".join(ok_to_stop.text(note, snapshot) for note in forecast.unknowns)
     checks = [*_safety_checks(snapshot, operation), _check(FORECAST, unknowns, "the effects are known")]
     if unknowns and not harms:
@@ -159,13 +162,13 @@ def planned(snapshot: Snapshot, operation: OperationRequest, forecast: Forecast)
     if operation.reason:
         checks.append(Check(REASON, Verdict.WARN, f"{manager.name} does not record a reason"))
     affected = changing(forecast)
-    commands = tuple(to_drain(manager, manager.name_of(operation.node), ends=not drains))
+    commands = tuple(to_drain(manager, node_name, ends=not drains))
     effects = (
         *(Effect("command", shlex.join(words)) for words in commands),
         *_effects(snapshot, forecast),
         *(Effect("stops", text) for text in stops),
         *(Effect("stays", text) for text in _sentences(snapshot, "stays", staying)),
-        *(Effect("note", text) for text in _bans(manager, affected)),
+        *(Effect("note", text) for text in _ban_sentences(_bans(manager, affected))),
         *(Effect("assumes", ok_to_stop.text(note, snapshot)) for note in forecast.assumptions if note.code != "ceph"),
     )
     result = _result(snapshot, operation, tuple(checks))._replace(
@@ -247,14 +250,19 @@ def _effects(snapshot: Snapshot, forecast: Forecast) -> Iterator[Effect]:
     yield from (Effect(_TOPICS.get(note.code, "note"), ok_to_stop.text(note, snapshot)) for note in forecast.effects)
 
 
-def _bans(manager: Manager, names: Collection[str]) -> list[str]:
+def _bans(manager: Manager, names: Collection[str]) -> list[Ban]:
     """Return the manual bans and moves of these resources, which are often forgotten."""
-    bans: dict[str, dict[str, None]] = {}
-    for ban in (ban for resource in manager.resources if resource.name in names for ban in resource.bans):
-        bans.setdefault(ban.resource, {})[ban_text(ban)] = None
+    return [ban for resource in manager.resources if resource.name in names for ban in resource.bans]
+
+
+def _ban_sentences(bans: Iterable[Ban]) -> list[str]:
+    """Return one sentence for each resource that the bans name, with the command that lifts them."""
+    by_resource: dict[str, dict[str, None]] = {}
+    for ban in bans:
+        by_resource.setdefault(ban.resource, {})[ban_text(ban)] = None
     return [
         f"{name} is {listed(texts)} (to lift that: crm_resource --clear --resource {shlex.quote(name)})"
-        for name, texts in bans.items()
+        for name, texts in by_resource.items()
     ]
 
 

@@ -103,6 +103,22 @@ def test_a_forgotten_ban_is_named_with_the_command_that_lifts_it(tmp_path):
     assert alarms(pacemaker.snapshot, NOW)[0].todo.endswith("crm_resource --clear --resource site")
 
 
+def test_the_bans_of_a_member_and_of_its_group_are_both_named(tmp_path):
+    bans = "".join(location("site", node, prefix="cli-ban") for node in ("n1", "n2", "n3"))
+    pacemaker = Pacemaker(Cib(tmp_path, SITE, location("files", "n3", prefix="cli-ban") + bans))
+    advice = alarms(pacemaker.snapshot, NOW)[0].todo
+    assert "files" in advice
+    assert "site" in advice
+
+
+def test_a_pin_is_not_blamed_for_a_resource_that_would_stay_down(tmp_path):
+    rules = "".join(location("site", node) for node in ("n2", "n3"))
+    pacemaker = Pacemaker(Cib(tmp_path, SITE, rules + location("site", "n1", "INFINITY", prefix="cli-prefer")))
+    refusal = pacemaker.failures(SUSPEND, 1)["resources"]
+    assert "would stay down" in refusal
+    assert "--clear" not in refusal
+
+
 def test_maintenance_mode_is_refused(tmp_path):
     cib = Cib(tmp_path, SITE, ON_N1)
     cib.run("crm_attribute", "--name", "maintenance-mode", "--update", "true")
