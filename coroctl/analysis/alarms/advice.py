@@ -87,7 +87,7 @@ def _for_an_end(snapshot: Snapshot, node: Node) -> tuple[str, dict[str, Any]]:
         return instead.COMMAND_STARTED, {}
     is_in_run = node.maintenance is not None and node.maintenance.rolling
     if node.role is None:
-        return instead.IN_A_RUN if is_in_run else instead.NOT_BACK, {}
+        return instead.AWAY_IN_A_RUN if is_in_run else instead.NOT_BACK, {}
     has_vms = snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
     if is_in_run:
         return instead.IN_A_RUN_OR_CANCEL, {"cold": instead.COLD if has_vms else ""}

@@ -31,11 +31,10 @@ COMMAND_STARTED: Final = (
     "the command of maintenance --all was started for {node:node}: let that run go on or, if it has stopped,"
     " run it again"
 )
-IN_A_RUN: Final = "maintenance --all has reached {node:node}: let that run go on or, if it has stopped, run it again"
-IN_A_RUN_OR_CANCEL: Final = f"{IN_A_RUN} or cancel it with coroctl maintenance --all --end[ {{cold}}]"
-DRAINED_AND_OFF: Final = (
-    "{node:node} is in {mode}: if it is being rebooted, wait until it is back; otherwise find out why it is offline"
-)
+_IN_A_RUN: Final = "maintenance --all has reached {node:node}: let that run go on or, if it has stopped, run it again"
+AWAY_IN_A_RUN: Final = f"{_IN_A_RUN} once {{node:node}} and its corolistener are started"
+IN_A_RUN_OR_CANCEL: Final = f"{_IN_A_RUN} or cancel it with coroctl maintenance --all --end[ {{cold}}]"
+DRAINED_AND_OFF: Final = "{node:node} is in {mode}: if it is being rebooted, wait until it is back; otherwise {advice}"
 SWITCH_OVER: Final = "switch over to put the change into use: coroctl promote {successor:node word}"
 SWITCH_OVER_AND_BACK: Final = (
     f"{SWITCH_OVER} --force failback; then switch back: coroctl promote {{master:node word}} --force failback"
