@@ -346,12 +346,12 @@ def test_the_meaning_of_an_old_message_is_told_as_the_past():
         return text.cause(incident)
 
     assert cause("error: Resource start-up disabled since no STONITH resources have been defined") == (
-        'The cause is likely, not proven: at that time, the message meant "No resource starts, because fencing is '
-        'required and no fence device exists".'
+        "The cause is likely, not proven: No resource starts, because fencing is required and no fence device exists "
+        "(at the time of that message)."
     )
     assert cause("warning: Node node2 is unclean but cannot be fenced") == (
-        'At that time, the message meant "This node should be fenced and cannot be, so its resources start '
-        'nowhere else". The cause has not been determined.'
+        "This node should be fenced and cannot be, so its resources start nowhere else "
+        "(at the time of that message). The cause has not been determined."
     )
 
 

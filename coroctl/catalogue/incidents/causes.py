@@ -44,7 +44,7 @@ _LINKS: Final = "on {nodes:names}: `corosync-cfgtool -s` and `ip -s link`"
 _KEYS: Final = "compare on all nodes: `sha256sum /etc/corosync/authkey`"
 _STATUS: Final = "[ ({code}, status {status})]"
 _SAID: Final = '[ with "{reason}"]'
-_MEANT: Final = 'the message meant "{means}"'
+_THEN: Final = "{means} (at the time of that message)"
 """The catalogue explains a message in the present tense, but the state that it reports may have ended long ago."""
 
 # fmt: off
@@ -200,8 +200,8 @@ _HOST: Final = (
     Symptom("fence-failed", CRITICAL, f"{N} could not be fenced",
             f"The fencing[ through {{device}}] failed{_SAID}[: {{text}}]", _ALL_JOURNALS,
             likely=f"an attempt to fence {N} failed"),
-    Cause("logged/cause", WARNING, f'{N} logged "{{quote}}"', f"at that time, {_MEANT}", _JOURNAL),
-    Symptom("logged", WARNING, f'{N} logged "{{quote}}"', f"[At that time, {_MEANT}]", _JOURNAL),
+    Cause("logged/cause", WARNING, f'{N} logged "{{quote}}"', _THEN, _JOURNAL),
+    Symptom("logged", WARNING, f'{N} logged "{{quote}}"', f"[{_THEN}]", _JOURNAL),
 )
 _COROLISTENER: Final = (
     Cause("daemon-died", WARNING, f"corolistener on {N} crashed or was killed",

@@ -72,7 +72,7 @@ def carry_out(
 def _activity(step: Step | Task, login: Login) -> str:
     """Return what the step is waiting for on that host. apt prints nothing, even while another apt has its lock."""
     if step.title == packages.TITLE:
-        return f"waiting for apt on {login.name} to get its lock and install the packages"
+        return f"apt is still installing on {login.name}, or waiting for its lock"
     return f"still running on {login.name}"
 
 

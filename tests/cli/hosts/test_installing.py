@@ -58,7 +58,7 @@ def test_the_installation_says_that_it_waits_for_apt(shell, monkeypatch, tmp_pat
     monkeypatch.setattr(long_work, "print", notice, raising=False)
     command = Run(("a",), f"timeout 30 sh -c 'until [ -e {tmp_path}/reported ]; do :; done'")
     carry_out([Step(packages.TITLE, (command,))], {"a": shell()})
-    assert lines[0].startswith("  waiting for apt on a to get its lock and install the packages (")
+    assert lines[0].startswith("  apt is still installing on a, or waiting for its lock (")
 
 
 def test_a_purge_removes_the_record_and_only_the_keys_of_a_backup(tmp_path):
