@@ -327,9 +327,9 @@ def test_a_disk_lock_that_outlives_its_node_delays_the_recovery_and_no_more(vm_c
         lab.kill(victim)
         died = time.monotonic()
         vm_cluster.cluster.checker.prove(f"{victim} was switched off")
-        alarm = lab.until(lambda: alarms(vm_cluster, witness) or None, 40, "an alarm")
-        print(alarm, lab.run(witness, "coroctl", "vms"), sep="\n")
-        assert f"disk {SHARED}/{image} is locked by another process or host -> the start is " in alarm
+        expected = f"disk {SHARED}/{image} is locked by another process or host -> the start is "
+        lab.until(lambda: expected in alarms(vm_cluster, witness), 40, "an alarm that names the lock")
+        print(lab.run(witness, "coroctl", "vms"))
         lab.until(lambda: "-> the start is retried in " in alarms(vm_cluster, witness), 20, "a pause between attempts")
         vm_cluster.cluster.checker.watch(max(0, lock_s - (time.monotonic() - died)))
         assert not vm_cluster.where("vm3")
