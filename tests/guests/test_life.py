@@ -30,6 +30,12 @@ RUNNING_VERSION = """python3 -c 'from coroctl.client import Client; print(Client
 BOOT = "cat /proc/sys/kernel/random/boot_id"
 HANG = "systemctl service-watchdogs no; systemctl kill -s STOP --kill-whom=main"
 """Stops the units that follow, in such a way that systemd does not come to their rescue."""
+NO_RESTART = """
+    mkdir -p /run/systemd/system/corolistener.service.d
+    printf '[Service]\\nRestart=no\\n' >/run/systemd/system/corolistener.service.d/no-restart.conf
+    systemctl daemon-reload
+"""
+"""Until the next boot. The guard kills a hung master's daemon, and a new one that is quorate may feed the watchdog."""
 
 
 @pytest.fixture(scope="module")
@@ -106,6 +112,7 @@ def test_the_watchdog_resets_a_master_whose_daemon_hangs(cluster):
     with fault(cluster, failovers=1) as (master, _):
         boot = master.run(BOOT)
         promised_ms = int(re.findall(r"resets_within_ms=(\d+)", master.run("journalctl -b -u corolistener"))[-1])
+        master.run(NO_RESTART)
         with master.monitor() as events:
             hung = time.time()
             master.run(f"{HANG} corolistener")
