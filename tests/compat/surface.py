@@ -283,7 +283,12 @@ PAGES = {
     "actions.md": ["guide/changes.md", "guide/proxmox.md", "reference/checks.md", "reference/command-line.md"],
     "monitoring.md": ["reference/metrics.md", "reference/json.md"],
     "incidents.md": ["reference/json.md"],
-    "forecast.md": ["guide/forecast.md", "reference/forecast-rules.md", "reference/json.md"],
+    "forecast.md": [
+        "guide/forecast.md",
+        "reference/forecast-rules.md",
+        "reference/json.md",
+        "reference/command-line.md",
+    ],
     "replication.md": ["reference/replica-program.md"],
     "troubleshooting.md": ["reference/alarms.md"],
     "remote.md": ["guide/ssh.md", "reference/remote.md"],
