@@ -303,7 +303,8 @@ def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) ->
     settings = mastership.settings
     if settings is None:
         return
-    told = (mastership, *(view.mastership for view in snapshot.views))  # Earlier releases do not tell a witness.
+    # A node with an earlier release may know only of its own disk.
+    told = (mastership, *(view.mastership for view in snapshot.views))
     waits = settings.takeover_waits or any(one and one.settings and one.settings.shared_disk for one in told)
     has_vms = snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
     master = snapshot.node(serving.master)

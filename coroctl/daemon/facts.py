@@ -103,7 +103,7 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         reachability=daemon.peer_network.transport.reachability(),
         reports=daemon.peer_network.transport.reports,
         replicas=daemon.peer_network.transport.replicas,
-        shared_disk=is_told_of_a_disk(cluster, daemon.ready.node, view, daemon.peer_network.transport.shared_disks),
+        shared_disk=is_told_of_a_disk(view, daemon.peer_network.transport.shared_disks),
         vms=daemon.vm_service.core_loop.summary_json(),
         vm_stop_s=cluster.listener.vm_stop_s,
         started=daemon.started,

@@ -8,10 +8,9 @@ from coroctl.daemon.replica.single_copy_timer import effective_after_s
 from coroctl.daemon.status.facts import Votes, is_told_of_a_disk, votes_of
 from coroctl.daemon.status.service_record import Served, last_served
 from coroctl.decision.settings import Member
-from tests.conf.samples import GOOD, changed, with_keys
+from tests.conf.samples import GOOD, with_keys
 from tests.decision.build import SETTINGS
 
-WITH_WITNESS = changed("prio: 10\n", "prio: 0\nwitness: on\n")
 TWO_COPIES = GOOD.replace(b"name: n7\n", b"name: n7\nreplication: on\n").replace(b"n9\n", b"n9\nreplication: on\n")
 
 
@@ -23,18 +22,17 @@ def test_votes_are_reported_only_if_corosync_counts_them():
 
 
 @pytest.mark.parametrize(
-    ("node", "online", "shared_disks", "is_told"),
+    ("online", "shared_disks", "is_told"),
     [
-        pytest.param(13, {7, 9, 13}, {7: True, 9: False}, True, id="a witness"),
-        pytest.param(9, {7, 9, 13}, {7: True}, False, id="a host knows for itself"),
-        pytest.param(13, {9, 13}, {7: True}, False, id="that host is offline"),
-        pytest.param(13, {7, 9, 13}, {7: False}, False, id="no host has one"),
-        pytest.param(13, None, {7: True}, False, id="without corosync"),
+        pytest.param({7, 9, 13}, {7: True, 9: False}, True, id="only one host has one"),
+        pytest.param({9, 13}, {7: True}, False, id="that host is offline"),
+        pytest.param({7, 9, 13}, {7: False}, False, id="no host has one"),
+        pytest.param(None, {7: True}, False, id="without corosync"),
     ],
 )
-def test_a_witness_learns_of_a_shared_disk_from_online_hosts(node, online, shared_disks, is_told):
+def test_a_node_learns_of_a_shared_disk_from_online_hosts(online, shared_disks, is_told):
     view = View(frozenset(online), True) if online else None
-    assert is_told_of_a_disk(parsed(WITH_WITNESS).cluster, node, view, shared_disks) is is_told
+    assert is_told_of_a_disk(view, shared_disks) is is_told
 
 
 def test_a_node_that_never_served_differs_from_one_without_a_record():

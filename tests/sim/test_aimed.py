@@ -81,6 +81,7 @@ def test_a_broken_core_is_found_and_shrunk():
     [
         ("cluster replicas=3 sync=1", True, []),
         ("cluster shared_disk=1,2,3", False, []),
+        ("cluster prios=30,20,10 shared_disk=2,3", False, []),
         ("cluster replicas=3 sync=1\n6.5 position-slow 2 60000", True, ["margin"]),
     ],
 )

@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.margin import fails_over, margin
+from coroctl.daemon.corosync_events import View
+from coroctl.daemon.status.facts import is_told_of_a_disk
 from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.daemon.status.report import status
@@ -32,16 +34,26 @@ def promises_master_without(master: Node, node: NodeId) -> bool:
 
 
 def snapshot_at(viewer: Node) -> Snapshot:
-    """Return what `coroctl status` reads on a node, with the alarms of the other nodes' cores."""
+    """Return what `coroctl status` reads on a node, with the alarms and shared disks of the other nodes' cores."""
     assert viewer.state is not None
     cluster = viewer.cluster
     master = master_of(cluster)
-    reports = {
-        node: NodeReport(tuple(SharedAlarm(name) for name in sorted(alarm.name for alarm in peer.state.alarms)))
+    heard = {
+        node: peer.state
         for node, peer in cluster.sim_nodes.items()
         if peer is not viewer and peer.state is not None and cluster.network.hears(viewer.node, node)
     }
-    facts = _facts(viewer)._replace(replicas=replica_reports(master) if master else {}, reports=reports)
+    reports = {
+        node: NodeReport(tuple(SharedAlarm(name) for name in sorted(alarm.name for alarm in state.alarms)))
+        for node, state in heard.items()
+    }
+    shared_disks = {node: state.environment.shared_disk for node, state in heard.items()}
+    view = View(viewer.state.environment.members, viewer.state.environment.quorate)
+    facts = _facts(viewer)._replace(
+        replicas=replica_reports(master) if master else {},
+        reports=reports,
+        shared_disk=is_told_of_a_disk(view, shared_disks),
+    )
     return snapshot_of(status(viewer.state, viewer.clock.read(cluster.timeline.now), facts))
 
 

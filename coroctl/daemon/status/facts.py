@@ -15,7 +15,6 @@ from coroctl.model import Cause, Mastership, Node, NodeId, NodeStatus, ServicePa
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from coroctl.conf.cluster import Cluster
     from coroctl.daemon.corosync_events import View
     from coroctl.daemon.status.replica_report import ReplicaReport
     from coroctl.decision.state import StepContext
@@ -57,7 +56,7 @@ class DaemonFacts(NamedTuple):
     """What each node, this one included, has last reported about its copy of the service's data."""
     waits_for_init: bool = False
     shared_disk: bool = False
-    """On a witness: whether an online host reports that its service mounts a block device."""
+    """Whether an online host reports that its service mounts a block device."""
     vms: Mapping[str, Any] | None = None
     """A summary of the VMs; None if this node has nothing to do with VMs."""
     vm_stop_s: int = 60
@@ -97,9 +96,12 @@ def votes_of(view: View | None) -> Votes | None:
     return Votes(view.present, view.needed, view.expected, view.ring_id) if view and view.needed else None
 
 
-def is_told_of_a_disk(cluster: Cluster, node: NodeId, view: View | None, shared_disks: Mapping[NodeId, bool]) -> bool:
-    """Return True if `node` is a witness, and an online host reports that its service mounts a block device."""
-    return view is not None and cluster.is_witness(node) and any(shared_disks.get(host) for host in view.members)
+def is_told_of_a_disk(view: View | None, shared_disks: Mapping[NodeId, bool]) -> bool:
+    """Return True if an online host reports that its service mounts a block device.
+
+    The next master's units decide whether a failover waits, and this node may have others, or none.
+    """
+    return view is not None and any(shared_disks.get(host) for host in view.members)
 
 
 def why_unreachable(ctx: StepContext, facts: DaemonFacts, node: NodeId) -> Cause:
