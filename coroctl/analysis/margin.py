@@ -298,14 +298,18 @@ def _inventory_votes(
     return present, votes_to_open(sum(weights.values()), sum(replicas.values()))
 
 
+def has_shared_disk(snapshot: Snapshot) -> bool:
+    """Return whether any daemon reports a shared disk. One of an earlier release may know only of its own."""
+    reports = (snapshot.mastership, *(view.mastership for view in snapshot.views))
+    return any(report and report.settings and report.settings.shared_disk for report in reports)
+
+
 def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) -> Iterator[tuple[NodeId, Note]]:
     """A shared disk, `takeover_waits` and the recovery of VMs wait until the failed node is known to be down."""
     settings = mastership.settings
     if settings is None:
         return
-    # A node with an earlier release may know only of its own disk.
-    told = (mastership, *(view.mastership for view in snapshot.views))
-    waits = settings.takeover_waits or any(one and one.settings and one.settings.shared_disk for one in told)
+    waits = settings.takeover_waits or has_shared_disk(snapshot)
     has_vms = snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
     master = snapshot.node(serving.master)
     successor = next(iter(_successors(snapshot, serving)), None)

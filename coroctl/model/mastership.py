@@ -48,7 +48,7 @@ class FailoverSettings(NamedTuple):
     fencing: str = "none"
     takeover_waits: bool = False
     shared_disk: bool = False
-    """Whether the service mounts a block device. A witness has this from the hosts."""
+    """Whether the service mounts a block device, on this node or on any online host."""
     recover_stopped: bool = False
     service_start_ms: int = 30_000
     vm_stop_ms: int = 60_000

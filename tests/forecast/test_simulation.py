@@ -23,7 +23,7 @@ from coroctl.decision.settings import Fencing, Member
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE
 from coroctl.decision.vms.master.placement import KEPT_OFF
 from coroctl.errors import CoroctlError
-from coroctl.model import Attachment, NodeStatus, Replica, ReplicaHealth
+from coroctl.model import Attachment, NodeStatus, Replica, ReplicaHealth, View
 from coroctl.sim.clock import SECOND
 from tests.forecast.clusters import FENCED, ask, report, running
 
@@ -142,6 +142,13 @@ def test_a_vm_that_fits_nowhere_stays_down(state):
 def test_without_fencing_vms_wait_for_an_operator(state):
     words = said(with_settings(state[0], fencing="none"), state[1], MASTER_FAILS, "VMs")
     assert words == "db and mail stay down: recovery waits for confirm-dead: no fencing is configured"
+
+
+def test_over_ssh_a_shared_disk_counts_if_any_host_reports_it(state):
+    unfenced = with_settings(state[0], fencing="none")
+    host = View("node2", 2, mastership=with_settings(unfenced, shared_disk=True).mastership)
+    service = forecast(unfenced._replace(views=(host,)), state[1], MASTER_FAILS).service
+    assert service.why == Note("waits-for-confirmation", {"nodes": [1]})
 
 
 @pytest.mark.parametrize("setting", ["shared_disk", "takeover_waits"])

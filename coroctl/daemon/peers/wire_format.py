@@ -375,7 +375,7 @@ class ForPeople(NamedTuple):
     replica: ReplicaReport | None = None
     """A standby measures its lag by the master's report; that can only delay a switchover."""
     shared_disk: bool | None = None
-    """Whether the sender's service mounts a block device. Other nodes cannot see that."""
+    """Whether the sender's service mounts a block device. Other nodes cannot determine this themselves."""
     attachments: tuple[Attachment, ...] = ()
     """They can cause a switchover (S2)."""
     service: ServiceReport | None = None

@@ -99,7 +99,7 @@ def votes_of(view: View | None) -> Votes | None:
 def is_told_of_a_disk(view: View | None, shared_disks: Mapping[NodeId, bool]) -> bool:
     """Return True if an online host reports that its service mounts a block device.
 
-    The next master's units decide whether a failover waits, and this node may have others, or none.
+    Whether a failover waits depends on the next master's units, which may differ from this node's.
     """
     return view is not None and any(shared_disks.get(host) for host in view.members)
 

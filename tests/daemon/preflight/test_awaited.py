@@ -41,6 +41,8 @@ def test_it_is_neither_refused_nor_called_needless(vms: str, asked: int) -> None
     with_disk = sim_node.state._replace(environment=sim_node.state.environment._replace(shared_disk=True))
     found = run_checks(with_disk, now, DaemonFacts("c"), plan, None, looked_up, known)
     assert any("may mount the service's shared disk" in one.text for one in found.effects)
+    found = run_checks(sim_node.state, now, DaemonFacts("c", shared_disk=True), plan, None, looked_up, known)
+    assert any("may mount the service's shared disk" in one.text for one in found.effects)
     cluster.ask(NodeId(asked), ChangeKind.CONFIRM_DEAD, NodeId(1))
     cluster.run(10 * SECOND)
     cluster.checker.serves()

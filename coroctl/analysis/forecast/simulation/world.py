@@ -11,7 +11,7 @@ from coroctl.analysis.forecast.simulation import reported, service_network
 from coroctl.analysis.forecast.simulation.heartbeats import ROUND_US
 from coroctl.analysis.forecast.simulation.node import ReportedNode
 from coroctl.analysis.forecast.votes import broken_pairs
-from coroctl.analysis.margin import inventory_survives
+from coroctl.analysis.margin import has_shared_disk, inventory_survives
 from coroctl.changes import ChangeKind
 from coroctl.decision.actions import Log, Step
 from coroctl.decision.events import CaughtUp, Heard
@@ -57,7 +57,7 @@ class World(Cluster):
         self.online, self.positions = reported.online(snapshot), reported.positions(snapshot)
         data_term = max((one.data_term for one in self.positions.values() if one), default=0)
         self.term = max(mastership.lease.term if mastership.lease else 1, data_term)
-        self.shared_disk = mastership.settings is not None and mastership.settings.shared_disk
+        self.shared_disk = has_shared_disk(snapshot)
         waits = self.shared_disk or settings.takeover_waits
         self.needs_watchdogs = settings.fencing is Fencing.WATCHDOG and (bool(vms) or waits)
         self.skipped_us = max(settings.failback_delay_us - FAILBACK_US, 0)
