@@ -469,9 +469,8 @@ def _confirm(subject: Subject) -> Iterator[Effect]:
 
 def _dangers(subject: Subject) -> Iterator[str]:
     ctx, awaited = subject.ctx, _is_awaited(subject)
-    has_disk = ctx.environment.shared_disk or subject.facts.shared_disk
     # The host with the disk may be offline. But without `takeover_waits`, only a disk makes a master wait.
-    if awaited and (has_disk or not ctx.disk.wanted.decided.takeover_waits):
+    if awaited and (subject.facts.has_shared_disk(ctx) or not ctx.disk.wanted.decided.takeover_waits):
         yield "two nodes may mount the service's shared disk and corrupt it"
     elif awaited:
         yield "the service may run twice"

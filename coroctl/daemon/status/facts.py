@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.corosync_events import View
     from coroctl.daemon.status.replica_report import ReplicaReport
-    from coroctl.decision.state import StepContext
+    from coroctl.decision.state import State, StepContext
 
 
 NO_SYSTEMD = "NO_SYSTEMD"
@@ -78,6 +78,10 @@ class DaemonFacts(NamedTuple):
         if holder is None or not holder.serving:
             return None
         return self.mastership.pause if holder.node == ctx.instance.node else self.report(holder.node).pause
+
+    def has_shared_disk(self, state: State | StepContext) -> bool:
+        """Return True if the service mounts a block device on this node, or on any online host."""
+        return state.environment.shared_disk or self.shared_disk
 
     def silent_us(self, viewer: NodeId, node: NodeId, now: int) -> int | None:
         """Return the age of a node's last heartbeat here, even if the core did not get it; None if there was none."""

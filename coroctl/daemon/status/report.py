@@ -250,7 +250,7 @@ def _settings(state: State, facts: DaemonFacts) -> FailoverSettings:
         service_kill_ms=settings.service_kill_us // 1000,
         fencing=settings.fencing.value,
         takeover_waits=settings.takeover_waits,
-        shared_disk=state.environment.shared_disk or facts.shared_disk,
+        shared_disk=facts.has_shared_disk(state),
         recover_stopped=settings.recover_stopped,
         vm_stop_ms=facts.vm_stop_s * 1000,
     )
