@@ -35,6 +35,8 @@ pack() {
 
 is() { [ "$(on "$2" virsh domstate "$1" | head -1)" = "$3" ]; }
 is_recovered() { is vm1 node2 running || is vm1 node3 running; }
+# The exit code 5 says that the request is stored, and waits for the VM's node.
+begin_stop() { on node2 coroctl vm stop "$1" --yes --force paused || [ $? = 5 ]; }
 # Prints what libvirt keeps of a VM on its node only.
 local_state() {
     on "$2" sh -s "$1" <<'END'
@@ -49,11 +51,17 @@ END
 # and a setting change. The master node1 loses power and is fenced; node2 takes over, and vm1 is recovered. node1 returns, and
 # vm2 moves there. node1 goes into maintenance, so that vm2 is due to return, and a failed drill is noted for it. node3 is
 # suspended, so that its VMs pause.
+#
+# Before the power loss, all VMs are stopped, and all but vm4 are started again; vm7 is stopped by name. After it, vm5 is
+# forgotten. The stop of vm6 waits for the suspended node. node2 has a watch.toml.
 vms() {
     local out=$1 node vm
-    lab up --nodes 3 --corolistener --machines 3 --disks --extra-ips ipv4,ipv6 --fencing agent --token 3000 --lease 4000
+    lab up --nodes 3 --corolistener --machines 7 --disks --extra-ips ipv4,ipv6 --fencing agent --token 3000 --lease 4000
     retry serves node1
-    for vm in 1 2 3; do retry on node1 coroctl machine adopt "vm$vm" "node$vm" --yes; done
+    for vm in 1 2 3 4 5 6 7; do retry on node1 coroctl machine adopt "vm$vm" "node$(((vm - 1) % 3 + 1))" --yes; done
+    retry on node1 coroctl vm stop --all --yes
+    for vm in 1 2 3 5 6 7; do retry on node1 coroctl vm start "vm$vm" --yes; done
+    retry on node1 coroctl vm stop vm7 --yes
     retry on node2 virsh snapshot-create-as vm2 before-upgrade
     retry on node2 coroctl priority node3 20 --yes
     retry on node3 coroctl priority node2 50 --yes
@@ -61,14 +69,17 @@ vms() {
     sleep 12 # NVRAM and TPM state reach the inventory within 10 s
     lab kill node1
     retry lab wait --timeout 5 master=node2
+    retry on node2 coroctl vm forget vm5 --yes
     retry is_recovered
     lab start node1
     retry lab wait --timeout 5 formed
     retry on node2 coroctl machine move vm2 node1 --yes
-    retry on node3 coroctl maintenance node1 --yes
+    retry on node3 coroctl maintenance node1 --reason 'Lüfter {2} #4711; "laut" 100%41 é' --yes
     retry on node2 coroctl node drilled node1 --failure "it failed on purpose"
-    retry on node2 coroctl suspend node3 --yes --force quorum
+    retry on node2 coroctl suspend node3 --reason "new disk" --yes --force quorum
     retry is vm3 node3 paused
+    retry begin_stop vm6
+    on node2 sh -c 'umask 077; cat >/etc/corolistener/watch.toml' <$here/watch.toml
     sleep 12 # as above, and for the last events
 
     for node in node1 node2 node3; do retry tell $node "$out"; done

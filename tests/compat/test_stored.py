@@ -10,6 +10,7 @@ import json
 import os
 import shlex
 import subprocess
+import tarfile
 from contextlib import nullcontext
 from pathlib import Path
 from typing import NamedTuple
@@ -17,6 +18,7 @@ from typing import NamedTuple
 import pytest
 
 from coroctl.cli.main import main
+from coroctl.cli.notifications.options import Options, completed
 from coroctl.conf.cluster import identity, read_cluster
 from coroctl.conf.files import load_document
 from coroctl.conf.lint import lint
@@ -34,6 +36,7 @@ from coroctl.daemon.paths import Paths
 from coroctl.daemon.peers.cluster_keys import parse_keys
 from coroctl.daemon.peers.encryption import state_tag
 from coroctl.daemon.state import served_file, state_file
+from coroctl.decision.vms.types import Stop, Wanted
 from coroctl.recipes.postgresql.instance import Instance
 from coroctl.setup.hosts.login import Login, Result
 from coroctl.sources.snapshot_json import to_json
@@ -48,6 +51,8 @@ OF_PAIRS = [folder / f"pair/{name}.tar.gz" for folder in NEWER for name in ("nod
 SINCE_DEV1 = [folder for folder in NEWER if folder.name != "75a06356"]
 """The recordings that have served.json, a failed drill, state files of format 3, and hosts that `init` has set up."""
 OF_HOSTS = [folder / f"hosts/node{number}.tar.gz" for folder in SINCE_DEV1 for number in (1, 2, 3)]
+SINCE_0_3 = [folder for folder in SINCE_DEV1 if folder.name not in ("cfa4e69a", "4c0f8dc3")]
+"""The recordings that have stopped VMs, reasons of suspensions, the archive of `vm forget`, and watch.toml."""
 ALL = WITH_VMS + OF_PAIRS + OF_HOSTS
 NUMBERS = {"node1": 1, "node2": 2, "node3": 3, "witness": 3}
 
@@ -227,8 +232,14 @@ async def test_inventory(node):
     vms = list(inventory.vms.values())
     replicas = [{"name": vm.name, "node": vm.node, "uuid": vm.uuid, "xml": digest(vm.xml.encode())} for vm in vms]
     assert replicas == node.facts("replica")
-    wishes = [(told["wanted"], told["priority"], told["memory_mib"]) for told in node.facts("vm")]
-    assert [(vm.wanted.value, vm.stop.value, vm.memory_mib) for vm in vms] == wishes
+    wishes = [(told["wanted"], told["memory_mib"]) for told in node.facts("vm")]
+    assert [(vm.wanted.value, vm.memory_mib) for vm in vms] == wishes
+    stopped = [
+        {"name": vm.name, "stopping": vm.is_stopping, "stopped_with_all": vm.is_stopped_with_all}
+        for vm in vms
+        if vm.wanted is Wanted.OFF and vm.stop is not Stop.NONE
+    ]
+    assert stopped == [json.loads(text) for text in node.told("stopped", needed=False)]
     assert [list(json_rows.plain(move).values())[:6] for move in inventory.moves] == node.facts("move")
     notes = json.loads((node.state / "machines.json").read_text())
     assert (sorted(remembered.managed), sorted(remembered.paused)) == (notes["managed"], notes["paused"])
@@ -256,6 +267,30 @@ async def test_snapshots_nvram_and_tpm_state(node, archive):
     told = [line.split() for line in lines_of(archive.with_name("libvirt.facts.gz"))]
     assert len(told) == 3
     assert found >= {(kind, vm, last) for kind, vm, *_, last in told}
+
+
+@on([folder / "node2.tar.gz" for folder in SINCE_0_3])
+def test_the_reasons_of_suspensions(node):
+    nodes = read_cluster(load_document(node.conf)).nodes
+    reasons = {row.name: row.suspended_reason for row in nodes if row.suspended_reason}
+    assert reasons == {told["name"]: told["suspended_reason"] for told in node.facts("reason")}
+
+
+@on([folder / "node2.tar.gz" for folder in SINCE_0_3])
+async def test_the_archive_of_a_forgotten_vm_outlives_a_start(node):
+    loaded(node)
+    files = sorted((node.state / "kept").iterdir())
+    assert [f"{file.name} {digest(file.read_bytes())}" for file in files] == node.told("kept")
+    [file] = (node.state / "kept").glob("vm5-*")
+    with tarfile.open(file) as kept:
+        assert b"<name>vm5</name>" in kept.extractfile("domain.xml").read()
+
+
+@on([folder / "node2.tar.gz" for folder in SINCE_0_3])
+def test_the_options_of_watch(node):
+    options = completed(Options(None, None, verdict=False), node.root / "etc/corolistener/watch.toml")
+    webhook = "http://lab:lab@127.0.0.1:1501/hooks/SECRET"
+    assert options == Options(Path("/etc/corolistener/notify"), webhook, verdict=True)
 
 
 @pytest.mark.thorough

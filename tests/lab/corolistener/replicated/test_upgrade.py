@@ -14,7 +14,7 @@ from coroctl.lab.installation import PYTHON
 from coroctl.lab.lifecycle import Wanted
 from coroctl.recipes.recipe import filled
 from tests.checker.client import Client
-from tests.compat import version_of
+from tests.compat import ROLLING, version_of
 from tests.lab.corolistener.operations.test_upgrade import PROGRAM, unpack
 from tests.lab.corolistener.replicated.baseline import Baseline
 from tests.lab.corolistener.replicated.faults import WAIT_S, Database
@@ -36,7 +36,7 @@ def install(lab, name, program):
     lab.run(name, "sh", "-ec", exchange, where, timeout_s=WAIT_S)
 
 
-@pytest.fixture(params=["cfa4e69a", "4c0f8dc3"])
+@pytest.fixture(params=["cfa4e69a", *ROLLING])
 def release(request):
     return request.param
 
