@@ -17,8 +17,9 @@ from coroctl.conf.settable import ADDRESS_KEYS
 from coroctl.control import vm_answers
 from coroctl.control.config_progress import ConfigProgress, NodeReport
 from coroctl.control.drill.values import Aspect, Trial  # noqa: TC001 - typed_json reads the annotations of `Report`
+from coroctl.control.forcing import check_force
 from coroctl.control.handover import NOBODY_SERVES
-from coroctl.control.operations import OperationRequest, check_force, command_line
+from coroctl.control.operations import OperationRequest, command_line
 from coroctl.control.preflight import APPLIED, FORECAST, FORECAST_S, PreflightResult, from_json
 from coroctl.control.reason import with_warning
 from coroctl.control.vm_power_progress import VmPowerProgress
@@ -152,9 +153,7 @@ class ChangeClient:
             raise ProtocolError(
                 "corolistener sent a preflight in a format that this coroctl does not support"
             ) from None
-        # A second run no longer has the check that the first one forced.
-        if not (operation.action is ChangeKind.APPLY and found.nothing):
-            check_force(found, operation.force)
+        check_force(found, operation.force)
         return with_warning(found, operation)
 
     def carry_out(

@@ -9,7 +9,6 @@ import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.changes import ChangeKind
-from coroctl.control.preflight import FOUND
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, unnamed
 
@@ -99,18 +98,6 @@ def to_type(operation: OperationRequest, preflight: PreflightResult) -> tuple[st
     if operation.all_vms or preflight.name == ALL_NODES:
         return "word", "all"
     return "node's name", str(operation.node) if preflight.name == f"node {operation.node}" else preflight.name
-
-
-def check_force(preflight: PreflightResult, force: frozenset[str]) -> None:
-    """Raise ActionError if `force` names an unknown check, or a safety check."""
-    known = {check.name: check for check in preflight.checks}
-    for name in sorted(force):
-        # Scripts may always force `found`. If the VM is absent, they get a refusal, and not a usage error.
-        if name in known and known[name].safety and name != FOUND:
-            raise ActionError(f"--force {name}: a safety check cannot be forced")
-        if name not in known:
-            forceable = ", ".join(one.name for one in preflight.checks if not one.safety)
-            raise ActionError(f"--force {name}: no such check; these may be forced here: {forceable or 'none'}")
 
 
 def command_line(operation: OperationRequest, name: str, host: str = "") -> str:

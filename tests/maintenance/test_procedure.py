@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
-from coroctl.changes import ChangeKind
+from coroctl.changes import ChangeKind, Check, Verdict
 from coroctl.control.maintenance import steps
 from coroctl.control.maintenance.procedure import Procedure
 from coroctl.control.maintenance.rolling import EndOfAll, Job, Rolling, order
@@ -145,7 +147,7 @@ def test_all_nodes_reboot_late_and_an_interrupted_run_repeats_none(cluster, tmp_
     ("then", "why", "stage", "forced"),
     [
         ("exit 3", "exited with 3", Stage.OUT, "restart"),
-        ("", "node2 has not rebooted", Stage.COMMAND, "restart --force command"),
+        ("", "node2 has not rebooted", Stage.COMMAND, "command --force restart"),
     ],
 )
 def test_a_run_stops_at_the_first_node_that_fails(cluster, tmp_path, then, why, stage, forced):
@@ -181,6 +183,21 @@ def test_a_vm_that_may_have_been_migrated_away_refuses_the_maintenance(cluster):
     left = situation._replace(vms=situation.vms._replace(vms=vms))
     [refusal] = Procedure(cluster).planned(left, OperationRequest(BEGIN, 1)).failing({*COLD, "elsewhere"})
     assert (refusal.name, "db" in refusal.reason) == ("elsewhere", True)
+
+
+def test_a_vm_that_goes_missing_after_the_preflight_is_not_moved_by_force(cluster):
+    def preflight(operation):
+        found = cluster.preflight(operation)
+        missing = [Check("elsewhere", Verdict.FAIL, "it may run on another host")] if operation.vm else []
+        return found._replace(checks=(*found.checks, *missing))
+
+    before = cluster.places()
+    procedure = cluster.timed(Procedure(cluster))
+    procedure.changes = SimpleNamespace(preflight=preflight, carry_out=cluster.carry_out)
+    operation = OperationRequest(BEGIN, 1, force=COLD | {"elsewhere"})
+    report = procedure.carry_out(operation, procedure.preflight(operation), lambda _step: None)
+    assert (report.verdict, cluster.places()) == ("failed", before)
+    assert "it may run on another host" in report.why
 
 
 @pytest.mark.parametrize("failback", [False, True])

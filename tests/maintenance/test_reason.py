@@ -100,7 +100,8 @@ def test_a_host_that_does_not_know_the_option_is_asked_without_it(monkeypatch):
         return command
 
     monkeypatch.setattr("coroctl.control.access.remote_changes.NodeCommand", earlier_coroctl)
-    changes = RemoteChanges(lambda: SimpleNamespace(route=None, answer=SimpleNamespace(host="node1", snapshot=())))
+    answer = SimpleNamespace(host="node1", snapshot=(), version="0.2.0")
+    changes = RemoteChanges(lambda: SimpleNamespace(route=None, answer=answer))
     operation = OperationRequest(ChangeKind.SUSPEND, 2, reason="new disk")
     found = changes.preflight(operation)
     assert found.checks == (NOT_RECORDED,)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.changes import ChangeKind, Seen
 from coroctl.control.change import EXIT_REFUSED, Report, Step, claimed_origin, in_plain_words, with_way_back
 from coroctl.control.config_progress import NodeReport
+from coroctl.control.forcing import check_force
 from coroctl.control.preflight import PreflightResult
 from coroctl.control.reason import NOT_RECORDED, with_warning
 from coroctl.errors import CoroctlError, HostError
@@ -47,7 +48,11 @@ class RemoteChanges:
     def preflight(self, operation: OperationRequest) -> PreflightResult:
         """Return what the change would do. Raises Rejected if the node refuses to say, else CoroctlError."""
         host = self._hosts[_unforced(operation)] = self._choose()
-        return _preflight(host, operation)
+        if not _rejects_unlisted_checks(host):
+            return _preflight(host, operation)
+        found = _preflight(host, _unforced(operation))
+        check_force(found, operation.force)
+        return found
 
     def carry_out(
         self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]
@@ -56,6 +61,9 @@ class RemoteChanges:
         begin, host = time.monotonic(), self._hosts[_unforced(operation)]
         if NOT_RECORDED in preflight.checks:  # The host may not know the option.
             operation = operation._replace(reason="")
+        if _rejects_unlisted_checks(host):
+            listed = {check.name for check in preflight.checks if not check.safety}
+            operation = operation._replace(force=operation.force & listed)
 
         def ended(verdict: str, why: str) -> Report:
             return Report(verdict, why, "", (), time.monotonic() - begin, about_master=False)
@@ -95,6 +103,11 @@ class RemoteChanges:
 def _unforced(operation: OperationRequest) -> OperationRequest:
     """A maintenance learns only from the preflight which checks of a step it has to force."""
     return operation._replace(force=frozenset())
+
+
+def _rejects_unlisted_checks(host: Host) -> bool:
+    """Return True if the host runs 0.3.0 or earlier, whose ``--force`` takes only checks that the preflight lists."""
+    return host.answer.version.startswith(("unknown", "0.1.", "0.2.", "0.3."))
 
 
 def operator() -> str:

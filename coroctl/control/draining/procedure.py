@@ -16,8 +16,9 @@ from coroctl.changes import ChangeKind
 from coroctl.control.change import Report, Step
 from coroctl.control.draining import plan
 from coroctl.control.draining.progress import Progress
+from coroctl.control.forcing import check_force
 from coroctl.control.maintenance.procedure import LOOK_S, TIMEOUT_S
-from coroctl.control.operations import OperationRequest, check_force, command_line
+from coroctl.control.operations import OperationRequest, command_line
 from coroctl.control.preflight import FORECAST
 from coroctl.errors import CoroctlError
 from coroctl.model import named
@@ -75,7 +76,7 @@ class Draining:
 
     def preflight(self, operation: OperationRequest) -> PreflightResult:
         planned = self._plan(self.look(), operation)
-        if planned.commands:  # A refusal lacks the checks that can be forced.
+        if planned.commands:  # A refusal stays a refusal, with its exit code, whatever is forced.
             check_force(planned.preflight, operation.force)
         return planned.preflight._replace(host=self._host)
 

@@ -16,12 +16,13 @@ from coroctl.control.drill.evidence import owes_test
 from coroctl.control.drill.plan import Plan, as_preflight, excuse, plan_of, priorities, to_restore, unproven_heir
 from coroctl.control.drill.switchovers import Ended, Switchovers, probes_of
 from coroctl.control.drill.values import FAILURE_CHARS, NO_PORT, TEST_FAILED, Aspect, ClientResult, Result, Trial
+from coroctl.control.forcing import check_force
 from coroctl.control.handover import who_serves
 from coroctl.control.maintenance.claim import DRILL
 from coroctl.control.maintenance.claimant import Claimant, this_run
 from coroctl.control.maintenance.procedure import present
 from coroctl.control.maintenance.steps import Stopped
-from coroctl.control.operations import OperationRequest, check_force, command_line
+from coroctl.control.operations import OperationRequest, command_line
 from coroctl.errors import CoroctlError
 from coroctl.sources.corolistener.client import Rejected
 from coroctl.words import listed, plain

@@ -9,7 +9,6 @@ from coroctl.analysis import vm_targets
 from coroctl.catalogue.row import word_for
 from coroctl.changes import Check, Effect, Verdict
 from coroctl.control.maintenance import steps
-from coroctl.control.maintenance.readiness import READY
 from coroctl.model import NodeStatus, Role, Stage
 from coroctl.words import agreeing, listed
 
@@ -28,7 +27,6 @@ COMMAND: Final = "command"
 JOINED: Final = "joined"
 MOVABLE: Final = "movable"
 RETURN: Final = "return"
-_AWAITED: Final = Check(READY, Verdict.PASS, "the maintenance ends when the node is eligible, and its copy is current")
 _names: Final = partial(listed, most=9)
 
 
@@ -75,9 +73,7 @@ def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult,
         )
         effects = (Effect("role", f"{name} is left out of the unfinished coroctl maintenance --all"),)
         nothing = "" if stage else f"{name} is not in maintenance{hint}"
-        return resumption._replace(
-            checks=(restart([]), _AWAITED), effects=effects, nothing=nothing, loses=None, gains=None
-        )
+        return resumption._replace(checks=(), effects=effects, nothing=nothing, loses=None, gains=None)
     pending = f"the command of --all was started, and may still take {name} down: run that again to continue"
     checks = (
         *(one for one in resumption.checks if one.name not in (JOINED, "maintenance")),
@@ -87,7 +83,6 @@ def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult,
         *_left_away(situation, trips),
         *_stopped(trips),
         restart([trip for trip in trips if trip.target is not None], "; --leave-vms leaves them where they are"),
-        _AWAITED,
     )
     told = [one for one in resumption.effects if one.what in ("address", "manager")]
     again = "" if node.prio == 0 else ", and can be master again"

@@ -19,10 +19,11 @@ from coroctl.analysis.forecast.values import Outcome
 from coroctl.analysis.vms import VmList
 from coroctl.changes import ChangeKind
 from coroctl.control.change import Report, Step
+from coroctl.control.forcing import check_force
 from coroctl.control.maintenance import plan, readiness, steps
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
 from coroctl.control.maintenance.succession import Succession, describe_master
-from coroctl.control.operations import OperationRequest, check_force, command_line
+from coroctl.control.operations import OperationRequest, command_line
 from coroctl.control.preflight import FORECAST, PORT
 from coroctl.control.reason import NOT_RECORDED
 from coroctl.errors import CoroctlError
@@ -298,8 +299,9 @@ class Procedure:
             return str(error)
         if step.operation.action is ChangeKind.MARK and found.seen.digest != situation.digest():
             return ""
-        # The operator has agreed to what the plan showed, which never includes pausing a VM.
-        force = self._force & {one.name for one in found.checks if not one.safety} - {"machines"}
+        # The operator has agreed to what the plan showed, which never includes pausing a VM. `elsewhere` is a safety
+        # check of a maintenance: a VM that has gone missing since the plan could be started a second time.
+        force = self._force & {check.name for check in found.checks if not check.safety} - {"machines", "elsewhere"}
         if found.nothing or found.failing(force):
             return "" if found.nothing else "; ".join(one.reason for one in found.failing(force))
         if step.operation.vm and not step.operation.cold and found.interrupts:

@@ -20,11 +20,12 @@ from coroctl.catalogue.row import word_for
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.conf.maintenance_record import value_of
 from coroctl.control.drill.evidence import owes_test
+from coroctl.control.forcing import check_force
 from coroctl.control.maintenance import plan, readiness, steps
 from coroctl.control.maintenance.procedure import REFUSED_S, Procedure
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
 from coroctl.control.maintenance.succession import NEW_RELEASE_STEADY_S, Succession
-from coroctl.control.operations import ALL_NODES, OperationRequest, check_force
+from coroctl.control.operations import ALL_NODES, OperationRequest
 from coroctl.errors import CoroctlError
 from coroctl.model import Maintenance, NodeId, Stage, label
 
@@ -97,10 +98,7 @@ class EndOfAll(Procedure):
         results = [self._planned_for(situation, operation, node) for node in nodes]
         effects = tuple(dict.fromkeys(effect for one in results for effect in one.effects))
         nothing = "" if marked else "no node is in maintenance"
-        checks = tuple(
-            one._replace(safety=False) if one.name == plan.JOINED else one
-            for one in _merged(results, [plan.restart([])])
-        )
+        checks = tuple(one._replace(safety=False) if one.name == plan.JOINED else one for one in _merged(results, []))
         return results[0]._replace(name=ALL_NODES, checks=checks, effects=effects, nothing=nothing)
 
     def _planned_for(self, situation: Situation, operation: OperationRequest, node: Node) -> PreflightResult:
@@ -148,7 +146,7 @@ class Rolling(Procedure):
         results = [Procedure.planned(self, situation, operation._replace(node=node.nodeid)) for node in judged]
         trips = [trip for node in nodes for trip in steps.departures(situation, node.nodeid)]
         restart = plan.restart([*trips, *steps.returns(situation, nodes[0].nodeid)], plan.migration_hint(situation))
-        more = [self._healthy(situation), _ready(situation), restart]
+        more = [self._healthy(situation), *_ready(situation), restart]
         if not situation.closed():  # A node that is out now accepts VMs again before the others' turn.
             more += plan.movable(situation, trips)
         more += self._stop_ahead(situation, nodes[1:], results[0].host)
@@ -384,10 +382,9 @@ def _faulty(situation: Situation) -> str:
     return "; ".join(filter(None, (readiness.described(node, readiness.faults(snapshot, node)) for node in nodes)))
 
 
-def _ready(situation: Situation) -> Check:
-    if faulty := _faulty(situation):
-        return Check(readiness.READY, Verdict.WARN, faulty)
-    return Check(readiness.READY, Verdict.PASS, "the run stops at the first node that its update leaves with a fault")
+def _ready(situation: Situation) -> list[Check]:
+    faulty = _faulty(situation)
+    return [Check(readiness.READY, Verdict.WARN, faulty)] if faulty else []
 
 
 def _all_settled(situation: Situation, nodeid: NodeId, *, is_forced: bool) -> Next:

@@ -77,7 +77,7 @@ def role_move(ctx: StepContext, plan: Plan, prediction: Prediction) -> RoleMove:
 
 
 def is_predicted(subject: Subject, *, required: bool) -> Iterator[Check]:
-    """Check that the effects on the role are known. It is listed even if it passes, so that --force can name it."""
+    """Check that the effects on the role are known."""
     prediction = subject.looked_up.prediction
     if not may_move_role(subject.plan.edit):
         return

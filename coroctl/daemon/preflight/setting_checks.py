@@ -116,7 +116,7 @@ def _drops(subject: Subject, key: str, former: str, value: str) -> Iterator[Chec
 
 
 def _trials(subject: Subject) -> Iterator[Check]:
-    """Report what the nodes have found. A check that passes is listed too, so that --force can name it."""
+    """Report what the nodes have found."""
     trials = subject.looked_up.trials
     found = [(one.node, check) for one in trials for check in one.findings]
     failed = (trial for trial in trials if trial.unknown and trial.node not in _too_old(subject))

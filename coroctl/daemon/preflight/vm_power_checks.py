@@ -1,7 +1,4 @@
-"""The checks and effects of ``vm stop`` and ``vm start``, for one VM or for all (M10). Pure.
-
-A check that can be forced is also listed when it passes, so that a script may always give its ``--force``.
-"""
+"""The checks and effects of ``vm stop`` and ``vm start``, for one VM or for all (M10). Pure."""
 
 from __future__ import annotations
 
@@ -170,8 +167,6 @@ def _can_shut_down(subject: Subject) -> Iterator[Check]:
     if paused:
         text = f"{_are(paused)} paused, cannot shut down, and would be forced off: first run virsh resume"
         yield Check("paused", Verdict.FAIL, text)
-    else:
-        yield Check("paused", Verdict.PASS, "no guest is paused by an operator or an I/O error")
 
 
 def _has_run(subject: Subject) -> Iterator[Check]:
@@ -238,8 +233,6 @@ def _memory(subject: Subject) -> Iterator[Check]:
     if shortages:
         # With --all, these VMs ran there together before, and one host must not keep all VMs off.
         yield Check("memory", Verdict.WARN if subject.is_for_all_vms else Verdict.FAIL, "; ".join(shortages))
-    else:
-        yield Check("memory", Verdict.PASS, "no node is known to have too little free memory")
 
 
 def _has_process(vm: ManagedVm) -> bool:

@@ -114,6 +114,15 @@ async def test_a_check_that_fails(tmp_path: Path, monkeypatch: Any, capsys: Any,
         assert "--force luck: no such check" in wrong
 
 
+async def test_a_check_may_be_forced_in_advance(tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None) -> None:
+    async with simulated(tmp_path) as cluster:
+        shell = Shell(cluster, 1, monkeypatch)
+        assert await shell.type("suspend", "node2", "--yes", "--force", "mashines") == 1
+        for result in ("is marked as suspended", "is already suspended"):
+            assert await shell.type("suspend", "node2", "--yes", "--force", "machines", "--force", "definition") == 0
+            assert result in capsys.readouterr().out
+
+
 async def test_a_promotion_that_fails_ends_at_once_and_says_who_serves(
     tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None
 ) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coroctl.changes import Verdict
-from coroctl.control.operations import check_force
+from coroctl.control.forcing import check_force
 from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
 from coroctl.daemon.preflight.preflight import run_checks
 from coroctl.daemon.status.facts import DaemonFacts
