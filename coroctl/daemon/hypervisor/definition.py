@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import json
+import math
 import zlib
 from typing import NamedTuple
 from xml.etree import ElementTree as ET
@@ -82,6 +83,11 @@ def parsed(xml: str) -> ET.Element:
         return ET.fromstring(xml)  # noqa: S314 - libvirt has written it
     except ET.ParseError as error:
         raise HypervisorError(f"its definition is not valid XML ({error})") from None
+
+
+def size_mib(*xmls: str) -> int:
+    """Return the largest `<memory>` of these definitions, which libvirt gives in KiB. It rounds up at a start, too."""
+    return max(math.ceil(int(parsed(xml).findtext("memory") or 0) / 1024) for xml in xmls)
 
 
 def packed(data: bytes) -> str:

@@ -19,14 +19,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from coroctl.daemon.hypervisor import libvirt_metadata, portability, state_files
-from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text, unpacked
+from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text, size_mib, unpacked
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
 from coroctl.daemon.hypervisor.libvirt_session import Session
 from coroctl.daemon.state.atomic_files import replace
 from coroctl.daemon.worker_thread import on_thread
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import AsyncIterator, Callable, Collection
 
     from coroctl.daemon.event_log.entries import Note
     from coroctl.daemon.hypervisor.interface import Vm
@@ -44,8 +44,13 @@ class Reading(NamedTuple):
     definition: Definition
     warnings: tuple[str, ...]
     """What of the VM would be lost in a move or a recovery."""
+    memory_mib: int
+    """The memory that a host needs for the VM: a recovery takes the configured size, a live migration the present."""
+    state_paths: tuple[state_files.StatePath, ...] = ()
     text: str = ""
     """The definition's text for the inventory; only `read` makes it."""
+    has_pending: bool = False
+    """libvirt still lacks some of the records. Each reading offers them again."""
 
 
 class FileCalls:
@@ -127,19 +132,30 @@ class DefinitionStore:
         """Pending records that are not in their file, by UUID."""
         self._copies: dict[Path, tuple[state_files.Stamp, StateCopy | None]] = {}
 
-    async def read(self, name: str, known: ManagedVm | None = None) -> Reading | None:
-        """Return the VM's definition; None if it is not defined under that name. `known`: the VM in the inventory."""
-        async with self._locks[name]:
-            vm = await self._driver.named(name)
-            # M12: a namesake's definition would replace the managed VM's in the inventory.
-            if vm is None or (known is not None and vm.uuid != known.uuid):
+    async def read(self, vm: ManagedVm) -> Reading | None:
+        """Read all that libvirt has of a managed VM. Return None unless it has the VM under the inventory's name."""
+        async with self._locks[vm.name]:
+            shown, found = await self._driver.read(vm, lambda session: libvirt_metadata.read(session, vm.uuid))
+            # M12: no other node could define the VM from the XML of a renamed one.
+            if shown is None or found is None or shown.name != vm.name:
                 return None
-            found = await self._metadata(vm)
-            if found is None:
-                return None
-            definition, warnings, _ = await self._complete(name, found, known)
+            reading = await self._complete(vm.name, found, vm)
+            definition = reading.definition
             text = await _beside_the_loop(definition.text) if definition.records else definition.text()
-            return Reading(definition, (*warnings, *await self._add_pending(vm)), text)
+            if reading.has_pending:
+                reading = reading._replace(warnings=(*reading.warnings, *await self._add_pending(vm)))
+            return reading._replace(text=text)
+
+    async def find_changed_state(self, paths: Collection[state_files.StatePath]) -> set[state_files.StatePath]:
+        """Return those of the NVRAM and TPM state paths that may have changed since they were copied. Never raises."""
+
+        def compare() -> set[state_files.StatePath]:
+            return {where for where in paths if self._copies.get(where.path, (None,))[0] != where.stamp()}
+
+        try:
+            return await self._on_disk("/state", compare) if paths else set()
+        except HypervisorError:
+            return set(paths)
 
     async def warnings(self, name: str) -> tuple[str, ...]:
         """Return what of a VM would be lost in a move or a recovery. Nothing is written: it may not be managed."""
@@ -240,7 +256,8 @@ class DefinitionStore:
         if pending := await self._pending(name, found.uuid):
             records = await _beside_the_loop(partial(libvirt_metadata.in_order, (*records, *pending)))
         copies, warnings = [], portability.warnings(found)
-        for where in state_files.paths_of(found.xml):
+        paths = tuple(state_files.paths_of(found.xml))
+        for where in paths:
             try:
                 self._copies[where.path] = await self._on_disk(str(where.path), partial(self._copy, where))
                 if self._copies[where.path][1] is None:
@@ -248,10 +265,12 @@ class DefinitionStore:
             except HypervisorError as error:
                 warnings.append(portability.not_copied(where, str(error)))
             copies.append(self._copies.get(where.path, ((), None))[1] or _stored_copy(known, where))
-        return Reading(Definition(found.xml, records, tuple(filter(None, copies))), tuple(warnings))
+        definition = Definition(found.xml, records, tuple(filter(None, copies)))
+        memory_mib = size_mib(found.xml, found.live_xml)
+        return Reading(definition, tuple(warnings), memory_mib, paths, has_pending=bool(pending))
 
     def _copy(self, where: state_files.StatePath) -> tuple[state_files.Stamp, StateCopy | None]:
-        stamp = state_files.stamp([*where.files(), where.marker])
+        stamp = where.stamp()
         known = self._copies.get(where.path)
         return known if known is not None and known[0] == stamp else (stamp, state_files.read(where))
 

@@ -5,6 +5,8 @@ it. So each call has a thread of its own, which is left behind when time is up. 
 second one; its connection gets no further ones, for libvirtd takes five at once from each. Only a pause is made beside
 a migration: that may not end for half a minute when the other node is lost, and libvirt allows it. Likewise, neither
 a pause nor a destroy waits for a request to shut down, which a silent guest agent blocks for a minute.
+
+Every VM is read again each `READ_S`. libvirt's events only make that sooner, for some changes have none.
 """
 
 from __future__ import annotations
@@ -49,6 +51,8 @@ _OVERTAKEN_BY = {MIGRATE: (PAUSE,), SHUT_DOWN: (PAUSE, DESTROY)}
 URI = "qemu:///system"
 RETRY_S = (0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0)
 """Waits between attempts to connect; the last one repeats."""
+READ_S = 60.0
+"""The longest that anything which libvirt has said is trusted."""
 BRIEF_S = 10.0
 """Time limit for connecting, reading, and changing definitions."""
 ABORT_S = 2.0
@@ -164,6 +168,16 @@ class Libvirt:
         if not await _answered(answer, deadline):
             raise HypervisorError(f"{what}: libvirtd has not answered within {BRIEF_S:g} s")
         return answer.result()
+
+    async def read(self, vm: Vm, details: Callable[[Session], T]) -> tuple[Domain | None, T]:
+        """Read a VM's state and its `details` in one call, as `look` does. The state is reported first."""
+
+        def work(session: Session) -> tuple[list[_Reading], T]:
+            return self._read_each(session, [vm.uuid]), details(session)
+
+        readings, found = await self.look(f"read {vm.name}", work)
+        self._take_in(readings)
+        return readings[0].domain, found
 
     async def named(self, name: str) -> Domain | None:
         """Return the VM that has this name now, whichever it is."""
@@ -380,13 +394,19 @@ class Libvirt:
         self._gone = None
         self._connected.set()
         self._show()
+        due = self._loop.time() + READ_S
         while True:
-            await self._changed.wait()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout_at(due):
+                    await self._changed.wait()
             self._changed.clear()
             if self._lost:
                 raise HypervisorAway(self._lost)
             if self._worn:
                 return
+            if self._loop.time() >= due:
+                due = self._loop.time() + READ_S
+                self._stale.update(await self._read(session.list_uuids), self._domains)
             stale, self._stale = self._stale, set()
             self._take_in(await self._read(partial(self._read_each, session, stale)))
 

@@ -31,8 +31,10 @@ def read(session: Session, uuid: str) -> Metadata | None:
     domain = session.find(uuid)
     if domain is None:
         return None
-    saved = bool(domain.hasManagedSaveImage())
-    return Metadata(domain.UUIDString(), session.xml(uuid), domain.XMLDesc(), _records(domain), saved)
+    virt = library()
+    live_xml = domain.XMLDesc(virt.VIR_DOMAIN_XML_SECURE)
+    xml = domain.XMLDesc(virt.VIR_DOMAIN_XML_SECURE | virt.VIR_DOMAIN_XML_INACTIVE)
+    return Metadata(uuid, xml, live_xml, _records(domain), bool(domain.hasManagedSaveImage()))
 
 
 def _records(domain: Any) -> tuple[Record, ...]:

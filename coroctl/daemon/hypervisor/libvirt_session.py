@@ -168,6 +168,10 @@ class Session:
         found = (self._describe(domain) for domain in domains)
         return {domain.uuid: domain for domain in found if domain is not None}
 
+    def list_uuids(self) -> list[str]:
+        with self.kept_open() as connection:
+            return [domain.UUIDString() for domain in connection.listAllDomains()]
+
     def read(self, uuid: str) -> Domain | None:
         domain = self.find(uuid)
         return (None if domain is None else self._describe(domain)) or self._departed.get(uuid)

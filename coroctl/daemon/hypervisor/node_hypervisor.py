@@ -11,7 +11,8 @@ import contextlib
 from typing import TYPE_CHECKING, assert_never
 
 from coroctl.daemon.hypervisor import disk_errors, vm_stops
-from coroctl.daemon.hypervisor.definition import xml_of
+from coroctl.daemon.hypervisor.autostart import AutostartGuard
+from coroctl.daemon.hypervisor.definition import size_mib, xml_of
 from coroctl.daemon.hypervisor.definition_store import DefinitionStore
 from coroctl.daemon.hypervisor.interface import (
     MIGRATED,
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.event_log.entries import Note
     from coroctl.daemon.hypervisor import interface as hypervisor
+    from coroctl.daemon.hypervisor.definition_store import Reading
     from coroctl.daemon.hypervisor.interface import Incident, Vm
     from coroctl.model import NodeId
 
@@ -76,7 +78,7 @@ STUCK = {
 """States in which a VM stands still because its definition says so (error_policy, on_crash): they need an operator."""
 
 
-def domain(shown: hypervisor.Domain, definition: str = "") -> Domain:
+def domain(shown: hypervisor.Domain, reading: Reading | None = None) -> Domain:
     """Return the VM in the VM core's terms.
 
     libvirt shows a VM that is being migrated to this node as starting up at first, just like one that is being started.
@@ -84,7 +86,8 @@ def domain(shown: hypervisor.Domain, definition: str = "") -> Domain:
     arriving = shown.state is State.PAUSED and shown.reason in ARRIVING
     left = shown.state is State.OFF and shown.reason == MIGRATED
     migrated = shown.state is State.RUNNING and shown.reason == MIGRATED
-    return Domain(shown.name, shown.uuid, SEEN[shown.state], arriving, left, definition, migrated, shown.transient)
+    found = Domain(shown.name, shown.uuid, SEEN[shown.state], arriving, left, "", migrated, shown.transient)
+    return found if reading is None else found._replace(definition=reading.text, memory_mib=reading.memory_mib)
 
 
 def _in_vain(error: HypervisorUnknown) -> str:
@@ -114,6 +117,7 @@ class NodeHypervisor:
         self._stop_s = stop_s
         self._store = DefinitionStore(self._driver, folder, note)
         self._watch = VmWatch(self._driver, self._store, self._tell)
+        self._definitions = self._watch.definitions
         self._notices = PassingNotices(self._tell)
         self._stops = vm_stops.VmStops(self._own_name, note, self._notices, asyncio.get_running_loop().time)
         self._told_domains: events.Hypervisor | events.HypervisorGone | None = None
@@ -129,8 +133,7 @@ class NodeHypervisor:
         self._vms: Mapping[str, ManagedVm] = {}
         self._own: dict[str, ManagedVm] = {}
         """The VMs that this node owns, by UUID."""
-        self._switching: dict[str, asyncio.Task[None]] = {}
-        """Changes of autostart that are under way, or have failed on this connection, by UUID."""
+        self._autostart = AutostartGuard(self._driver, note, self._tell)
 
     def begin(self) -> None:
         """Connect, and stay connected. Called as soon as there may be something to do with VMs."""
@@ -150,11 +153,14 @@ class NodeHypervisor:
         named = await self._driver.named(name)
         if named is None:
             raise HypervisorError(f"read {name}: is not defined here")
-        text = await self._watch.refresh(name) if self._is_managed(named) else await self._driver.xml(named)
+        if not self._is_managed(named):
+            xml = await self._driver.xml(named)
+            return DomainRead(0, domain(named), xml, max(size_mib(xml), named.memory_mib))
+        reading = await self._definitions.refresh(self._vms[name])
         found = self._shown(named)
-        if text is None or found is None:
-            raise HypervisorError(f"read {name}: it is not defined here, or only since a moment ago")
-        return DomainRead(0, domain(found), text, found.memory_mib)
+        if reading is None or found is None:
+            raise HypervisorError(f"read {name}: it is no longer defined here")
+        return DomainRead(0, domain(found), reading.text, reading.memory_mib)
 
     async def keep(self, vm: ManagedVm) -> Path:
         """Write the inventory's definition of a VM to an archive. Needs no libvirt. Raises HypervisorError."""
@@ -192,7 +198,7 @@ class NodeHypervisor:
 
     def _find_own(self) -> None:
         self._own = {vm.uuid: vm for name in self._managed if (vm := self._vms.get(name)) is not None}
-        self._switch_autostart_off()
+        self._autostart.switch_off(self._domains(), self._own)
 
     def _own_name(self, uuid: str) -> str | None:
         return self._own[uuid].name if uuid in self._own else None
@@ -204,8 +210,7 @@ class NodeHypervisor:
 
     async def close(self) -> None:
         """Disconnect. VMs stay as they are (M5); commands under way end by themselves, without an event."""
-        for task in self._switching.values():
-            task.cancel()
+        await self._autostart.close()
         await self._commands.close()
         await self._watch.close()
         await self._driver.close()
@@ -219,11 +224,16 @@ class NodeHypervisor:
                 self._note("no-hypervisor", why=why, cause="lost" if isinstance(before, DomainList) else "absent")
             case DomainList(domains, free_mib):
                 if not isinstance(before, DomainList):
-                    self._switching = {uuid: task for uuid, task in self._switching.items() if not task.done()}
                     self._note("hypervisor", machines=len(domains), free_mib=free_mib)
                 self._stops.shown(domains, after_outage=isinstance(before, Gone))
-                self._switch_autostart_off()
+                self._autostart.switch_off(domains, self._own)
+                self._read_changed(set(domains) ^ set(before.domains if isinstance(before, DomainList) else ()))
         self._tell()
+
+    def _read_changed(self, changed: set[hypervisor.Domain]) -> None:
+        for shown in changed:
+            if (name := self._own_name(shown.uuid)) is not None:
+                self._definitions.read_soon(name)
 
     def _happened(self, incident: Incident) -> None:
         if isinstance(incident, Stopped):
@@ -243,19 +253,19 @@ class NodeHypervisor:
             return
         domains: events.Hypervisor | events.HypervisorGone = events.HypervisorGone()
         if isinstance(self._last, DomainList):
-            described = tuple(domain(shown, self._definition(shown)) for shown in self._last.domains)
+            described = tuple(domain(shown, self._reading(shown)) for shown in self._last.domains)
             domains = events.Hypervisor(described, self._last.free_mib)
         if domains != self._told_domains:
             self._told_domains = domains
             self._post_event(domains)
-        warnings = (*self._stuck(), *self._notices.of(self._own), *self._watch.warnings())
+        warnings = (*self._stuck(), *self._autostart.warnings(), *self._notices.of(self._own), *self._watch.warnings())
         inspection = events.Inspected(warnings, self._watch.lacking)
         if inspection != self._told_inspection:
             self._told_inspection = inspection
             self._post_event(inspection)
 
-    def _definition(self, shown: hypervisor.Domain) -> str:
-        return self._watch.definitions.get(shown.name, "") if self._is_managed(shown) else ""
+    def _reading(self, shown: hypervisor.Domain) -> Reading | None:
+        return self._definitions.readings.get(shown.name) if self._is_managed(shown) else None
 
     def _stuck(self) -> list[Notice]:
         return [
@@ -263,23 +273,6 @@ class NodeHypervisor:
             for shown in self._domains()
             if shown.uuid in self._own and (why := STUCK.get((shown.state, shown.reason)))
         ]
-
-    def _switch_autostart_off(self) -> None:
-        """Keep libvirtd from starting this node's VMs at boot: another node may own them by then."""
-        for shown in self._domains():
-            if shown.autostart and shown.uuid in self._own and shown.uuid not in self._switching:
-                switch = self._autostart_off(self._own[shown.uuid], shown.name)
-                self._switching[shown.uuid] = asyncio.get_running_loop().create_task(switch)
-
-    async def _autostart_off(self, vm: ManagedVm, name_here: str) -> None:
-        try:
-            await self._driver.autostart_off(vm)
-        except (HypervisorError, HypervisorUnknown) as error:
-            text = f"libvirtd starts it when this node boots: virsh autostart --disable {name_here}"
-            self._note("machine-autostart", machine=vm.name, text=text, why=str(error))
-        else:
-            self._note("machine-autostart-off", machine=vm.name)
-            del self._switching[vm.uuid]
 
     # Commands
 
@@ -292,7 +285,7 @@ class NodeHypervisor:
             if command.command in (VmCommand.START, VmCommand.MIGRATE):
                 # The VM may be given up now, or be waiting for its definition to be stored.
                 with contextlib.suppress(HypervisorError, HypervisorUnknown):
-                    await self._watch.refresh(command.vm.name)
+                    await self._refresh(command.vm)
             self._post_event(events.Failed(command.number, str(error)))
         else:
             how = vm_stops.WORDS[vm_stops.cause_of(self._shown(command.vm))] if ends_a_process else ""
@@ -309,7 +302,7 @@ class NodeHypervisor:
             if await self._settled(vm) not in REACHED[command]:
                 raise HypervisorError(_in_vain(error) if isinstance(error, HypervisorUnknown) else str(error)) from None
         if command is VmCommand.STOP and not ((found := self._shown(vm)) and domain(found).left):
-            await self._watch.refresh(vm.name)  # what the guest wrote last must reach the next owner
+            await self._refresh(vm)  # what the guest wrote last must reach the next owner
 
     async def _ask(self, command: VmCommand, vm: ManagedVm) -> None:
         hypervisor = self._driver
@@ -364,7 +357,7 @@ class NodeHypervisor:
         if before is not None and before.state is State.RUNNING:
             self._note("machine-copy-powered-off", machine=vm.name)
         await self._store.remove(vm)
-        self._watch.forget(vm.name)
+        self._definitions.forget(vm.name)
 
     async def _undefine(self, vm: ManagedVm) -> None:
         """Remove a VM that is off. One that an operator starts meanwhile runs on, and stays defined."""
@@ -376,7 +369,7 @@ class NodeHypervisor:
             # It is transient now, and would lose its TPM state when it stops.
             await self._store.make_persistent(vm)
             raise started
-        self._watch.forget(vm.name)
+        self._definitions.forget(vm.name)
 
     async def _resume(self, vm: ManagedVm) -> None:
         while not self._migrating.get(vm.name, True):  # at its end, the aborted migration pauses the VM again
@@ -390,7 +383,7 @@ class NodeHypervisor:
                 # Without --persistent, virsh migrate leaves the definition behind.
                 await self._store.make_persistent(vm, xml_of(vm.xml))
                 # qemu writes the NVRAM only now. What was read before must not replace the inventory's copy.
-                await self._watch.refresh(vm.name)
+                await self._refresh(vm)
 
     async def _migrate(self, vm: ManagedVm) -> None:
         self._migrating[vm.name] = True
@@ -408,6 +401,10 @@ class NodeHypervisor:
             del self._migrating[vm.name]
         if not wanted:
             raise HypervisorError(f"migrate {vm.name}: it was to be paused meanwhile")
+
+    async def _refresh(self, vm: ManagedVm) -> None:
+        """Read the VM now. The inventory may have a newer row than the command, which can take minutes."""
+        await self._definitions.refresh(self._own.get(vm.uuid, vm))
 
     async def _settled(self, vm: Vm) -> State:
         """Return the VM's state when nothing is under way any more. Wait as long as it cannot be known."""

@@ -20,6 +20,7 @@ from coroctl.daemon.hypervisor.definition import StateCopy, packed, parsed, unpa
 from coroctl.daemon.state.atomic_files import replace
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from xml.etree.ElementTree import Element
 
 NVRAM, TPM = "NVRAM", "TPM state"
@@ -49,6 +50,9 @@ class StatePath(NamedTuple):
             return [self.path] if self.path.is_file() else []
         found = sorted(self.path.iterdir()) if self.path.is_dir() else []
         return [one for one in found if one.is_file() and not one.name.startswith((".", "TMP"))]
+
+    def stamp(self) -> Stamp:
+        return stamp([*self.files(), self.marker])
 
 
 def paths_of(xml: str) -> list[StatePath]:
@@ -82,14 +86,14 @@ def _nvram_file(domain: Element) -> str:
     return f"{NVRAM_ROOT}/{domain.findtext('name', '')}_VARS.fd"
 
 
-def stamp(paths: list[Path]) -> Stamp:
+def stamp(paths: Iterable[Path | str]) -> Stamp:
     """Return a value that changes whenever one of the files does."""
     return tuple(map(_stamp, paths))
 
 
-def _stamp(path: Path) -> tuple[int, int, int] | None:
+def _stamp(path: Path | str) -> tuple[int, int, int] | None:
     try:
-        found = path.stat()
+        found = os.stat(path)  # noqa: PTH116 - a Path costs more than the call, and VMs are polled
     except OSError:
         return None
     return found.st_ino, found.st_size, found.st_ctime_ns

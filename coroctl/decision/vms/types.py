@@ -338,3 +338,5 @@ class Domain(NamedTuple):
     """A migration has brought the VM here and started it, and it has been running since (M8)."""
     transient: bool = False
     """The VM has a process, but no definition: libvirt forgets it when the process ends."""
+    memory_mib: int = 0
+    """What `ManagedVm.memory_mib` would be if the VM were read now; 0 if that is not known."""

@@ -37,6 +37,9 @@ class CutOff:
     async def look(self, *_: object) -> None:
         """It tells nothing of definitions."""
 
+    async def read(self, *_: object) -> tuple[None, None]:
+        return None, None
+
     change = look
     named = look
 

@@ -88,7 +88,7 @@ async def test_a_namesakes_definition_is_not_the_managed_vms(virsh):
         await received.until(lambda: [domain.uuid for domain in shown(received).values()] == [OTHER_UUID])
         assert (await side.read("vm1")).domain.uuid == OTHER_UUID
         assert shown(received)["vm1"].definition == ""
-        assert await side._watch.refresh("vm1") is None
+        assert await side._definitions.refresh(VM) is None
 
 
 async def test_a_renamed_vm_gets_the_commands_even_if_another_has_taken_its_name(virsh):

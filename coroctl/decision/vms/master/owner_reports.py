@@ -88,7 +88,7 @@ def begin_reading(ctx: VmStepContext, node: NodeId, report: Report) -> None:
 
 
 def read(ctx: VmStepContext, event: DomainRead) -> None:
-    """Store a definition that has been read, if the VM still has the grant under which it was asked for.
+    """Store the definition and size that were read, if the VM still has the grant under which they were asked for.
 
     A VM that was given up before the reading is released in the same step, provided that its owner still says so: the
     word of a former incarnation does not count any more once a later one is heard.
@@ -100,7 +100,7 @@ def read(ctx: VmStepContext, event: DomainRead) -> None:
     if (vm.grant, vm.uuid) != (report.grant, event.domain.uuid):
         return
     released = report.given_up and report in present_reports(ctx).get(vm.node, ())
-    if event.xml != vm.xml:
+    if (event.xml, event.memory_mib) != (vm.xml, vm.memory_mib):
         replication.make(ctx, Adopted(vm._replace(xml=event.xml, memory_mib=event.memory_mib)))
         ctx.log(LogEvent.REDEFINED, vm.name, vm.node)
         rest = {name: one for name, one in ctx.master.definitions.items() if name != vm.name}

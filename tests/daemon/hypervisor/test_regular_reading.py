@@ -1,0 +1,128 @@
+"""What libvirt announces with no event is noticed all the same. With libvirt's test driver."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from coroctl.daemon.hypervisor import autostart, definition_watch, libvirt_driver
+from coroctl.daemon.hypervisor.definition import from_text
+from coroctl.daemon.hypervisor.libvirt_session import Session
+from coroctl.decision.vms.actions import VmCommand
+from coroctl.decision.vms.events import Inspected
+from coroctl.decision.vms.types import Seen
+from tests.daemon.hypervisor.optional_libvirt import libvirt, needs_libvirt
+from tests.daemon.hypervisor.test_identity import NAMESAKE, VM, owning, shown, virsh
+from tests.daemon.hypervisor.test_node_hypervisor import ordered
+
+__all__ = ["virsh"]
+pytestmark = [pytest.mark.thorough, needs_libvirt]
+
+
+@pytest.fixture
+def short_interval(monkeypatch):
+    monkeypatch.setattr(libvirt_driver, "READ_S", 0.02)
+    monkeypatch.setattr(definition_watch, "LOOK_S", 0.01)
+
+
+@pytest.fixture
+def only_files(monkeypatch, tmp_path):
+    """Nothing but the files under the returned folder, which stands for the root, has a VM read again."""
+    paths = tuple(f"{tmp_path}{path}" for path in definition_watch.CONFIGURATION)
+    monkeypatch.setattr(definition_watch, "CONFIGURATION", paths)
+    monkeypatch.setattr(definition_watch, "LOOK_S", 0.01)
+    monkeypatch.setattr(libvirt_driver, "READ_S", 1000)
+    return tmp_path
+
+
+def warnings(received):
+    inspections = [event for event in received.events if isinstance(event, Inspected)]
+    return [notice.text for notice in inspections[-1].warnings] if inspections else []
+
+
+async def come_to_rest(side, received, name="vm1"):
+    """Wait until the readings that the last command has caused are over."""
+    await received.until(lambda: name in shown(received))
+    async with asyncio.timeout(100):
+        while side._definitions._reading or "vm1" not in side._definitions._due or side._driver._stale:
+            await side._driver.look("wait", lambda _: None)
+
+
+@pytest.mark.usefixtures("short_interval")
+async def test_a_vm_whose_events_are_lost_comes_changes_and_goes(virsh, monkeypatch):
+    monkeypatch.setattr(Session, "_heard", lambda *_: None)
+    async with owning() as (_, received):
+        unmanaged = virsh.defineXML(NAMESAKE.replace("vm1", "other"))
+        await received.until(lambda: received.seen("other") is Seen.OFF)
+        unmanaged.create()
+        await received.until(lambda: received.seen("other") is Seen.RUNNING)
+        unmanaged.undefine()
+        await received.until(lambda: shown(received)["other"].transient)
+        unmanaged.destroy()
+        assert await received.until(lambda: not shown(received))
+
+
+@pytest.mark.usefixtures("short_interval")
+async def test_autostart_is_switched_off_at_the_next_reading(virsh):
+    async with owning() as (side, received):
+        await ordered(side, received, VmCommand.START, VM)
+        await received.until(lambda: shown(received)["vm1"].definition)
+        virsh.lookupByName("vm1").setAutostart(1)
+        await received.until(lambda: received.noted("machine-autostart-off machine=vm1"))
+        assert not virsh.lookupByName("vm1").autostart()
+
+
+@pytest.mark.parametrize("name", ["vm1", "renamed"])
+async def test_the_autostart_link_makes_that_sooner(virsh, only_files, name):
+    virsh.defineXML(VM.xml.replace("vm1", name))
+    async with owning() as (side, received):
+        await come_to_rest(side, received, name)
+        virsh.lookupByName(name).setAutostart(1)
+        link = only_files / f"etc/libvirt/qemu/autostart/{name}.xml"
+        link.parent.mkdir(parents=True)
+        link.touch()
+        await received.until(lambda: received.noted("machine-autostart-off machine=vm1"))
+        assert not virsh.lookupByName(name).autostart()
+
+
+async def test_autostart_that_cannot_be_switched_off_is_a_warning_until_it_can(virsh, monkeypatch):
+    def refuse(*_):
+        raise libvirt.libvirtError("Read-only file system")
+
+    monkeypatch.setattr(autostart, "AGAIN_S", 0.01)
+    virsh.defineXML(VM.xml).setAutostart(1)
+    set_autostart = libvirt.virDomain.setAutostart
+    monkeypatch.setattr(libvirt.virDomain, "setAutostart", refuse)
+    async with owning() as (_, received):
+        (warning,) = await received.until(lambda: warnings(received))
+        assert warning.endswith("virsh autostart --disable vm1")
+        monkeypatch.setattr(libvirt.virDomain, "setAutostart", set_autostart)
+        await received.until(lambda: not warnings(received))
+        assert not virsh.lookupByName("vm1").autostart()
+
+
+@pytest.mark.usefixtures("only_files")
+async def test_what_the_guest_writes_to_its_nvram_does_not_wait_for_the_interval(virsh, tmp_path, monkeypatch):
+    monkeypatch.setattr(definition_watch, "STATE_S", 0.01)
+    nvram = tmp_path / "vm1_VARS.fd"
+    virsh.defineXML(VM.xml.replace("</os>", f"<loader type='pflash'>/code.fd</loader><nvram>{nvram}</nvram></os>"))
+    async with owning() as (side, received):
+        await come_to_rest(side, received)
+        nvram.write_bytes(b"boot entries")
+        (copy,) = await received.until(lambda: from_text(shown(received)["vm1"].definition).state)
+        assert copy.path == str(nvram)
+
+
+@pytest.mark.usefixtures("short_interval")
+@pytest.mark.parametrize(("configured_mib", "while_running_mib"), [(1024, 1024), (8, 32)], ids=["larger", "smaller"])
+async def test_the_size_is_the_configured_one_unless_the_running_guest_has_more(
+    virsh, configured_mib, while_running_mib
+):
+    async with owning() as (side, received):
+        await ordered(side, received, VmCommand.START, VM)
+        await received.until(lambda: shown(received)["vm1"].memory_mib == 32)
+        virsh.defineXML(VM.xml.replace("32768", str(configured_mib * 1024)))
+        assert (await side.read("vm1")).memory_mib == shown(received)["vm1"].memory_mib == while_running_mib
+        await ordered(side, received, VmCommand.STOP, VM)
+        assert (await side.read("vm1")).memory_mib == shown(received)["vm1"].memory_mib == configured_mib
