@@ -30,11 +30,12 @@ QEMU_CONF = Path("/etc/libvirt/qemu.conf")
 BATCH_S = 0.5
 _NO_DAEMON = re.compile(r"virt(network|storage|secret)d-sock")
 _NOWHERE = "/dev/null"
-_TRIED_DEVICES = frozenset(
-    {"emulator", "controller", "hub", "iommu", "memballoon", "graphics", "video", "sound", "audio"}
-)
-"""The devices that QEMU provides by itself. Any other kind may be backed by something on the host. libvirt would
-either act on that (run a script, open a TPM, hang on a disk), or refuse it because only a real start prepares it."""
+_NO_EMULATOR = "/dev/null/corolistener-checks-only-the-syntax"
+"""No file can have this path. Operators find it in libvirtd's log."""
+_IN_THE_GUEST = frozenset({"address", "alias", "acpi", "model"})
+"""The elements of a device that say only how it appears to the guest."""
+_WITH_HARMLESS_SETTINGS = frozenset({"controller", "iommu", "memballoon", "graphics", "video", "sound", "audio"})
+"""The devices whose other elements are known, and can be tried except for `_LEFT_OUT`."""
 _LEFT_OUT = (
     ("os", "bios"),  # It may refer to a serial port.
     ("devices/video", "driver"),  # It may name a helper process,
@@ -47,6 +48,8 @@ class Trial(NamedTuple):
     """Can libvirt make a command line for this node's QEMU from the XML (virsh domxml-to-native)?"""
 
     xml: str
+    whole: str = ""
+    """The definition with all devices, if `xml` lacks some. libvirt only parses it: it names no real emulator."""
 
 
 class WhoRunsQemu(NamedTuple):
@@ -62,8 +65,9 @@ def trial_of(xml: str) -> Trial | None:
     domain = parsed(xml)
     if domain.get("type") not in ("kvm", "qemu"):
         return None
+    whole = _without_emulator(xml) if any(map(_may_have_backend, domain.iterfind("devices/*"))) else ""
     for devices in domain.iterfind("devices"):
-        devices[:] = [device for device in devices if device.tag in _TRIED_DEVICES]
+        devices[:] = [device for device in devices if not _may_have_backend(device)]
     for vcpu in domain.iterfind("vcpu[@placement='auto']"):
         vcpu.set("placement", "static")
     for parents, children in _LEFT_OUT:
@@ -72,7 +76,25 @@ def trial_of(xml: str) -> Trial | None:
                 parent.remove(child)
     for nvram in domain.iterfind("os/nvram"):
         _point_nowhere(nvram)
-    return Trial(ET.tostring(domain, encoding="unicode"))
+    return Trial(ET.tostring(domain, encoding="unicode"), whole)
+
+
+def _may_have_backend(device: ET.Element) -> bool:
+    """Return True if a device of any kind, known or not, has an element that may refer to something on the host.
+
+    libvirt would act on a backend (run a script, open a TPM, hang on a disk), or refuse it because only a real start
+    prepares it. Where a backend is implied, libvirt still writes such an element: an interface's mac, a port's target.
+    """
+    return device.tag not in _WITH_HARMLESS_SETTINGS and any(child.tag not in _IN_THE_GUEST for child in device)
+
+
+def _without_emulator(xml: str) -> str:
+    """Return the definition with an emulator that cannot exist, so that libvirt stops before it prepares any device."""
+    domain = parsed(xml)
+    for devices in domain.iterfind("devices"):
+        devices[:] = [device for device in devices if device.tag != "emulator"]
+        ET.SubElement(devices, "emulator").text = _NO_EMULATOR
+    return ET.tostring(domain, encoding="unicode")
 
 
 def _point_nowhere(nvram: ET.Element) -> None:
@@ -91,6 +113,8 @@ class Asker:
     def __init__(self, driver: Libvirt) -> None:
         self._driver = driver
         self._under_way = threading.Lock()
+        self._parsed: set[tuple[int, int]] = set()
+        """libvirt's version and the hash of each definition that it has parsed."""
 
     async def __call__(self, questions: list[Question]) -> dict[Question, Answer | Fault]:
         return await self._driver.look("ask libvirt", partial(self._ask, questions))
@@ -102,9 +126,10 @@ class Asker:
         try:
             answers = {}
             end = time.monotonic() + BATCH_S
-            with session.kept_open() as connection:
+            # virtqemud connects to virtnetworkd and its like once for each client, and not again after their restart.
+            with session.own_connection() as connection:
                 for question in questions:
-                    answers[question] = _answer(connection, question)
+                    answers[question] = _answer(connection, question, self._parsed)
                     if time.monotonic() >= end:
                         break
             return answers
@@ -112,11 +137,15 @@ class Asker:
             self._under_way.release()
 
 
-def _answer(connection: Any, question: Question) -> Answer | Fault:
+def _answer(connection: Any, question: Question, already_parsed: set[tuple[int, int]]) -> Answer | Fault:
     virt = library()
     try:
         match question:
-            case Trial(xml):
+            case Trial(xml, whole):
+                # libvirtd logs an error for each such call, so it is not repeated when the answer cannot have changed.
+                if whole and (key := (connection.getLibVersion(), hash(whole))) not in already_parsed:
+                    _check_syntax(connection, whole)
+                    already_parsed.add(key)
                 return bool(connection.domainXMLToNative("qemu-argv", xml))
             case WhoRunsQemu():
                 return _qemu_user(connection)
@@ -136,6 +165,15 @@ def _answer(connection: Any, question: Question) -> Answer | Fault:
         # With modular daemons each kind has a socket of its own, which may not be enabled.
         is_absent = error.get_error_code() in absent or _NO_DAEMON.search(said)
         return Fault("" if is_absent and not isinstance(question, Trial) else said)
+
+
+def _check_syntax(connection: Any, whole: str) -> None:
+    """Raise libvirt's error if it cannot parse the XML. It has no call for that, but looks for the emulator next."""
+    try:
+        connection.domainXMLToNative("qemu-argv", whole)
+    except library().libvirtError as error:
+        if _NO_EMULATOR not in str(error):
+            raise
 
 
 def _exists(connection: Any, requirement: Requirement) -> bool:

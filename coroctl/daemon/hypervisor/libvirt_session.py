@@ -296,7 +296,7 @@ class Session:
 
     def shutdown(self, uuid: str) -> None:
         """Ask the guest's agent, or else press the power button. A silent agent blocks the call for up to 60 s."""
-        with self._own_connection() as connection:
+        with self.own_connection() as connection:
             if (domain := self._if_there(lambda: connection.lookupByUUIDString(uuid))) is not None:
                 self._wake(domain)
                 self._reach(domain, frozenset({State.OFF}), domain.shutdown)
@@ -336,7 +336,7 @@ class Session:
         return runs and job.get("operation") != virt.VIR_DOMAIN_JOB_OPERATION_BACKUP
 
     def migrate(self, uuid: str, route: Route) -> None:
-        with self._own_connection() as connection:
+        with self.own_connection() as connection:
             way = {self._virt.VIR_MIGRATE_PARAM_URI: route.memory} if route.memory else {}
             unsafe = self._virt.VIR_MIGRATE_UNSAFE if route.unsafe else 0
             connection.lookupByUUIDString(uuid).migrateToURI3(
@@ -344,7 +344,7 @@ class Session:
             )
 
     @contextlib.contextmanager
-    def _own_connection(self) -> Iterator[Any]:
+    def own_connection(self) -> Iterator[Any]:
         """Yield a connection for a call that may take long: libvirtd takes only five calls at once from each."""
         connection = self._virt.open(self._uri)
         try:

@@ -30,6 +30,7 @@ from coroctl.daemon.hypervisor import (
     start_watch,
     storage,
 )
+from coroctl.daemon.hypervisor.definition import parsed
 from coroctl.daemon.hypervisor.definition_store import DefinitionStore
 from coroctl.daemon.hypervisor.disks import File, Remote, named_in_header
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
@@ -593,11 +594,67 @@ def test_the_trial_keeps_the_machine_and_nothing_that_only_a_real_start_prepares
       <hostdev type='usb'><source><vendor id='0x046d'/><product id='0xc52b'/></source></hostdev>
       <hostdev type='pci'><source><address bus='0x06' slot='0x12'/></source></hostdev>
       <disk type='vhostvdpa'><source dev='/dev/vhost-vdpa-0'/></disk>
-      <serial type='file'><source path='/log'/></serial><invented-later/></devices></domain>"""
+      <serial type='file'><source path='/log'/></serial>
+      <invented-later><unknown/></invented-later></devices></domain>"""
     reduced = f"""<domain type='kvm'><vcpu placement='static'>2</vcpu><os>{machine}</os>{cpu}
       <devices>{emulated}<video><model type='virtio'/></video></devices></domain>"""
     shown = libvirt_checks.trial_of(whole).xml
     assert ET.canonicalize(shown, strip_text=True) == ET.canonicalize(reduced, strip_text=True)
+
+
+@pytest.mark.parametrize(
+    "device",
+    [
+        "<watchdog model='itco' action='reset'/>",
+        "<panic model='isa'><address type='isa' iobase='0x505'/></panic>",
+        "<input type='tablet' bus='usb'><alias name='ua-pen'/></input>",
+        "<invented-later model='new'/>",
+    ],
+)
+def test_the_trial_keeps_any_device_without_a_backend(device):
+    xml = domain(device, kind="kvm")
+    assert ET.canonicalize(libvirt_checks.trial_of(xml).xml) == ET.canonicalize(xml)
+
+
+async def test_a_device_with_a_backend_is_parsed_once_and_never_with_a_real_emulator(node, monkeypatch):
+    emulators = []
+
+    def convert(_connection, _format, xml):
+        if "<interface" not in xml:
+            return "qemu"
+        if "newer" in xml:
+            raise libvirt_error(libvirt.VIR_ERR_XML_ERROR, "unknown interface type 'newer'")
+        emulators.extend(emulator.text for emulator in parsed(xml).iter("emulator"))
+        raise libvirt_error(libvirt.VIR_ERR_SYSTEM_ERROR, f"Cannot check QEMU binary {emulators[-1]}: Not a directory")
+
+    monkeypatch.setattr(libvirt.virConnect, "domainXMLToNative", convert)
+    known = domain("<emulator>/bin/true</emulator><interface type='user'><mac/></interface>", kind="kvm")
+    async with node:
+        assert await node.lacks(known) == ""
+        assert await node.lacks(known) == ""
+        said = await node.lacks(known.replace("user", "newer"))
+    assert said == "support for its definition (unknown interface type 'newer')"
+    assert [Path(emulator).exists() for emulator in emulators] == [False]
+
+
+async def test_a_network_is_found_after_a_restart_of_its_modular_daemon(node, monkeypatch):
+    look_up = libvirt.virConnect.networkLookupByName
+    attached = []
+    broken = []
+
+    def through_virtqemud(connection, name):
+        if connection in broken:
+            raise libvirt_error(libvirt.VIR_ERR_INTERNAL_ERROR, "client socket is closed")
+        attached.append(connection)
+        return look_up(connection, name)
+
+    monkeypatch.setattr(libvirt.virConnect, "networkLookupByName", through_virtqemud)
+    needs = domain("<interface type='network'><source network='default'/></interface>")
+    async with node:
+        assert await node.lacks(needs) == ""
+        broken += attached
+        assert await node.lacks(needs) == ""
+    assert broken
 
 
 def test_the_trial_keeps_numa_nodes_that_are_named():

@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 
+from coroctl.daemon.hypervisor import libvirt_checks
 from coroctl.lab.lifecycle import Wanted
 from coroctl.lab.node import enter
 from coroctl.lab.vms.vms import SHARED
@@ -23,6 +24,7 @@ DEVICES = f"""
 <channel type='unix'><source mode='bind' path='/run/agent'/><target type='virtio' name='agent'/></channel>
 <graphics type='vnc' port='5977'/><tpm><backend type='emulator' version='2.0'/></tpm>
 <rng model='virtio'><backend model='random'>/dev/urandom</backend></rng><vsock model='virtio'><cid auto='yes'/></vsock>
+<watchdog model='i6300esb'/><panic model='isa'/><input type='tablet' bus='usb'/><serial type='pty'/>
 """
 
 
@@ -110,6 +112,15 @@ def test_a_definition_that_the_other_qemu_does_not_accept(cluster):
     assert not warnings(cluster, OWNER)
     install(OTHER, "x86_64")
     wait_until_ready(cluster)
+
+
+@pytest.mark.parametrize("device", ["<watchdog model='newer'/>", "<interface type='newer'><mac/></interface>"])
+def test_a_device_that_only_a_newer_libvirt_knows(cluster, device):
+    xml = f"""<domain type='qemu'><name>new</name><memory>32768</memory><os><type machine='q35'>hvm</type></os>
+      <devices>{device}</devices></domain>"""
+    trial = libvirt_checks.trial_of(xml)
+    convert = f"virsh domxml-to-native qemu-argv /dev/stdin 2>&1 <<'END' || true\n{trial.whole or trial.xml}\nEND"
+    assert "'newer'" in cluster.shell(OTHER, convert)
 
 
 def test_a_base_image_that_qemus_user_cannot_reach(cluster):
