@@ -4,6 +4,9 @@ from typing import Annotated, NamedTuple
 
 from coroctl.model.nodes import NodeId, Trouble
 
+AFTER_THE_JOB = "try again when that has ended"
+"""The reason for a failed live migration ends with these words if a job of the VM, such as a backup, is in its way."""
+
 
 class Wait(NamedTuple):
     """A lost node whose VMs have not been recovered yet."""

@@ -23,6 +23,10 @@ class HypervisorAway(HypervisorError):
     """The request was never sent: there is no connection to the hypervisor."""
 
 
+class HypervisorBusy(HypervisorError):
+    """The request was never sent: the VM has a long job of another kind."""
+
+
 class HypervisorUnknown(CoroctlError):
     """No answer came: the request may have been carried out, may still be under way, or not."""
 

@@ -6,6 +6,7 @@ import re
 from typing import TYPE_CHECKING, Any
 
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
+from coroctl.model.vms import AFTER_THE_JOB
 
 if TYPE_CHECKING:
     from coroctl.errors import CoroctlError
@@ -35,8 +36,9 @@ _CAUSES = (
     (r"Lockspace resource '(.*?)' is locked", "virtlockd holds the lock {} for another process or host"),
     (r"Cannot allocate memory|unable to map backing store for guest RAM", "there is not enough memory"),
     (r"(?:Could not open|Cannot access \w+ file) '([^']*)'[^;]*: (No such file[\w ]*|Permission denied)", "{}: {}"),
+    (r"domain has (?:an )?active block job", f"a block job of it is running; {AFTER_THE_JOB}"),
 )
-"""Causes of a failed start that may pass. They stand at the end of qemu's long message, and an alarm has one line."""
+"""Causes of a failure that may pass. Most stand at the end of qemu's long message, and an alarm has one line."""
 _NO_SERVER = re.compile(r"unable to connect to server at '(.*?)': (.*)")
 """A migration could not reach the target's libvirtd or its QEMU, so no memory was sent."""
 

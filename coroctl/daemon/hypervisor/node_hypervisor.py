@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, assert_never
 
-from coroctl.daemon.hypervisor import disk_errors, vm_stops
+from coroctl.daemon.hypervisor import disk_errors, libvirt_jobs, vm_stops
 from coroctl.daemon.hypervisor.autostart import AutostartGuard
 from coroctl.daemon.hypervisor.definition import size_mib, xml_of
 from coroctl.daemon.hypervisor.definition_store import DefinitionStore
@@ -19,6 +19,7 @@ from coroctl.daemon.hypervisor.interface import (
     DomainList,
     Gone,
     HypervisorAway,
+    HypervisorBusy,
     HypervisorError,
     HypervisorEvent,
     HypervisorUnknown,
@@ -297,6 +298,8 @@ class NodeHypervisor:
             await self._ask(command, vm)
         except HypervisorAway:
             raise  # it was never sent, and nothing is known of VMs here (HypervisorGone)
+        except HypervisorBusy:
+            raise  # a VM has one job at a time, so no migration is under way, and `_settled` would wait for that job
         except (HypervisorError, HypervisorUnknown) as error:
             # Refused or not: an earlier request, maybe of a former incarnation of this daemon, may still succeed.
             if await self._settled(vm) not in REACHED[command]:
@@ -389,6 +392,7 @@ class NodeHypervisor:
         self._migrating[vm.name] = True
         try:
             route = await self._route(vm.to)
+            await self._driver.look(f"migrate {vm.name}", lambda session: libvirt_jobs.refuse_if_busy(vm, session))
             async with self._store.migrating(vm):
                 if wanted := self._migrating[vm.name]:
                     await self._driver.migrate(vm, route)

@@ -196,6 +196,20 @@ async def test_a_machine_that_is_paused_while_its_way_is_looked_for_stays(vm1: M
         assert received.seen("vm1") is Seen.PAUSED
 
 
+@pytest.mark.parametrize(("operation", "job"), [("BACKUP", "a backup"), ("DUMP", "a memory dump")])
+async def test_a_migration_is_refused_at_once_during_a_long_job(
+    vm1: ManagedVm, monkeypatch: pytest.MonkeyPatch, operation: str, job: str
+) -> None:
+    number = getattr(libvirt, f"VIR_DOMAIN_JOB_OPERATION_{operation}")
+    statistics = {"type": libvirt.VIR_DOMAIN_JOB_UNBOUNDED, "operation": number}
+    async with connected() as (side, received):
+        side.begin()
+        assert await ordered(side, received, VmCommand.START, vm1) == Done(7)
+        monkeypatch.setattr(libvirt.virDomain, "jobStats", lambda _: statistics)
+        end = await ordered(side, received, VmCommand.MIGRATE, vm1)
+    assert end == Failed(7, f"migrate vm1: {job} of it is running; try again when that has ended")
+
+
 async def test_a_machine_is_read_as_it_is() -> None:
     async with connected() as (side, received):
         side.begin()

@@ -227,6 +227,30 @@ def test_a_refused_migration_says_so_and_is_no_failure_of_the_vm(vm_cluster: VmC
 
 
 @VARIANT
+@pytest.mark.parametrize(
+    ("job", "begin", "end"),
+    [
+        (
+            "a backup",
+            "echo \"<domainbackup mode='pull'><server transport='unix' socket='/tmp/backup'/></domainbackup>\""
+            " | virsh backup-begin vm2 /dev/stdin",
+            "virsh domjobabort vm2",
+        ),
+        ("a block job", "virsh blockcopy vm2 hda /tmp/copy.qcow2 --transient-job", "virsh blockjob vm2 hda --abort"),
+    ],
+    ids=["backup", "block-copy"],
+)
+def test_a_move_names_the_job_that_is_in_its_way(vm_cluster: VmCluster, job: str, begin: str, end: str) -> None:
+    vm = Vm(vm_cluster, "vm2")
+    source = vm.node()
+    vm.shell(begin)
+    refused = vm_cluster.lab.ask(source, "coroctl", "vm", "move", "vm2", vm.other_node(), "--yes")
+    vm.shell(end)
+    assert f"{job} of it is running; try again when that has ended" in refused.stderr
+    assert vm.node() == source
+
+
+@VARIANT
 def test_checkpoints_and_snapshots_of_other_disks_survive_moves(vm_cluster: VmCluster) -> None:
     vm = Vm(vm_cluster, "vm3")
     vm.shell(
