@@ -10,6 +10,7 @@ from coroctl.analysis.alarms import alarms, all_alarms, judge
 from coroctl.analysis.margin import can_lose
 from coroctl.analysis.proxmox_nodes import armed_nodes
 from coroctl.cli.commands.check import CRITICAL, OK, WARNING
+from coroctl.cli.main import main
 from coroctl.model import Availability, Cause
 from coroctl.sources.managers.proxmox.status import HUNG, NOT_MOUNTED
 from coroctl.sources.remote.answer import Answer
@@ -239,6 +240,14 @@ def test_a_dead_nodes_guests_without_ha_are_named_but_not_its_templates(tmp_path
         "node2 is offline, and nothing will restart build (vm:200)",
         "node2 is offline; one more failure loses quorum",
     ]
+
+
+@pytest.mark.parametrize(("expected_off", "code"), [("node2", OK), ("node3", WARNING)])
+def test_only_the_guests_of_a_node_that_is_expected_off_are_excused(tmp_path, monkeypatch, capsys, expected_off, code):
+    snapshot = cluster_with(Recording("ha-node2-dead-recovered").manager(tmp_path), off=(2,))
+    monkeypatch.setattr("coroctl.sources.query.everything", lambda **_options: snapshot)
+    assert main(["check", "--ignore", "margin", "--expect-off", expected_off]) == code
+    assert ("nothing will restart build" in capsys.readouterr().out) is (code == WARNING)
 
 
 def test_guests_go_on_running_on_a_node_that_has_only_lost_corosync(tmp_path):

@@ -99,8 +99,13 @@ def _kept(snapshot: Snapshot, ignored: Iterable[str], expected_off: Iterable[str
     return [
         alarm
         for alarm in all_alarms(snapshot, time.time())
-        if not {alarm.kind.value, alarm.code} & set(ignored) and not (alarm.kind is Kind.NODE and alarm.node in spare)
+        if not {alarm.kind.value, alarm.code} & set(ignored) and not (alarm.node in spare and _is_expected(alarm))
     ]
+
+
+def _is_expected(alarm: Alarm) -> bool:
+    """Return True if the alarm is about the state of its node, or stands in for the alarm that the node is offline."""
+    return alarm.kind is Kind.NODE or alarm.code == "proxmox.stranded"
 
 
 def _checked_all(args: argparse.Namespace) -> tuple[int, list[str]]:
