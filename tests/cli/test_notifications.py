@@ -76,6 +76,7 @@ def test_the_examples_in_the_installed_file_work_and_the_command_line_wins(tmp_p
         ('\nwebook = "https://h/sesame"', ":2: unknown option"),
         ('exec = "mail"', ":1: exec must be one absolute path"),
         ('verdict = "false"', ":1: verdict must be true or false"),
+        pytest.param('webhook = "https://h/sesame"'.ljust(256 * 1024 + 1), ": the file is larger", id="too large"),
     ],
 )
 def test_a_wrong_file_is_refused_without_its_secret(tmp_path, capsys, text, reason):
