@@ -20,7 +20,7 @@ _WHY_NOT_RUNNING: Final = {
     "vms-stranded": "no other node could start {vm}",
     "vm-paused": "paused on a suspended node",
     "vm-paused-no-quorum": "paused on a node without quorum",
-    "vm-no-master": "only a master recovers VMs",
+    "vm-no-master": "no host holds the lease, so no VM is recovered",
     "vm-waits": "recovery waits for {wait}",
     "vm-kept": "a node that shuts down cleanly keeps its VMs",
     "barred-copy": "the newest copy could be on {nodes:nodes}, which may not be master",

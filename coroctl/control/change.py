@@ -214,7 +214,7 @@ def follow(
     took_s, moves = daemon.now() - begin, isinstance(progress, ConfigProgress) and progress.about_master()
     moves = moves and not (made and preflight.removes_this_node)  # this node cannot see who serves then
     report = Report(outcome.verdict, in_plain_words(outcome.why), missing, progress.nodes(made=made), took_s, moves)
-    if made and operation.action is ChangeKind.VM_FORGET:
+    if made and operation.action in (ChangeKind.VM_FORGET, ChangeKind.VM_ADOPT):
         report = report._replace(why=vm_answers.of_forget(report.why, daemon.names()))
     if missing and (why := progress.failure()):
         report = report._replace(verdict=progress.failed, why=why, missing="")

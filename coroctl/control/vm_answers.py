@@ -26,7 +26,7 @@ def with_names(sentence: str, names: Mapping[NodeId, str]) -> str:
 
 
 def of_forget(remark: str, names: Mapping[NodeId, str]) -> str:
-    """Return the answer to ``vm forget`` with names and, if only the file remains, how to use it."""
+    """Return the answer about a forgotten VM with names and, if only the file remains, how to use it."""
     named = with_names(_named(_END, remark, names), names)
     if not remark.startswith(NOT_DEFINED):
         return named

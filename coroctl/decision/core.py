@@ -155,6 +155,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             promotion.service_lost(ctx, why, shutdown=shutdown, hung=hung)
         case events.Silenced(node):
             former_holders.silenced(ctx, node)
+        case events.RecoveryChanged(is_under_way):
+            ctx.environment = ctx.environment._replace(recovers_vms=is_under_way)
         case events.ClosingPorts(nodes):
             closed_ports.closing(ctx, nodes)
         case events.AddressGone(which):

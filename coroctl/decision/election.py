@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, assert_never
 
-from coroctl.decision import last_resort, probes
+from coroctl.decision import last_resort, probes, vm_leader
 from coroctl.decision.actions import LogEvent, Step
 from coroctl.decision.config import rollout
 from coroctl.decision.lease import former_holders, holder, promotion, voter
@@ -250,6 +250,11 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
 
 def pass_lease_on(ctx: StepContext, survey: Survey) -> None:
     """As a coordinator, hand over to a better node (L13), or to the last resort whose turn it is (S6)."""
+    if (host := vm_leader.find_host_for_lease(ctx, survey)) != NOBODY:
+        hand_over_to_host(ctx, host)
+        return
+    if vm_leader.keeps_lease(ctx, survey):
+        return
     node = last_resort.next_in_turn(ctx, survey)
     if node == NOBODY:
         consider_handover(ctx, survey, urgent=promotion.gave_service_up(ctx) or comparison.must_yield(ctx))
@@ -259,6 +264,14 @@ def pass_lease_on(ctx: StepContext, survey: Survey) -> None:
     awaits_previous = any(peer.reason is Reason.HANDED_OVER for peer in ctx.heard.values())
     if not awaits_previous and ctx.is_due(ctx.claim.better_since + BETTER_US):
         hand_over(ctx, node)
+
+
+def hand_over_to_host(ctx: StepContext, host: NodeId) -> None:
+    """As a witness, hand the lease to a host that can lead the VM inventory (I6), with the delays of L13."""
+    note_best(ctx, host)
+    last = ctx.claim.last_hand_over
+    if ctx.is_due(max(ctx.claim.better_since + BETTER_US, last.pause_until if last.to == host else 0)):
+        hand_over(ctx, host)
 
 
 def leave_unreachable(ctx: StepContext, survey: Survey) -> None:

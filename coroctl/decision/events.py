@@ -163,6 +163,12 @@ class Silenced(NamedTuple):
     node: NodeId
 
 
+class RecoveryChanged(NamedTuple):
+    """The VM core has begun or ended a recovery that a hand-over would interrupt (I6)."""
+
+    is_under_way: bool
+
+
 class ClosingPorts(NamedTuple):
     """The nodes for which an agent with `cuts = storage` is running, or waits for `closed_ports.may_close`."""
 
@@ -324,6 +330,7 @@ Event = (
     | ServiceLost
     | ServiceRestarted
     | Silenced
+    | RecoveryChanged
     | ClosingPorts
     | AddressGone
     | DeadManGone

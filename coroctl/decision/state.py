@@ -85,6 +85,8 @@ class Environment(NamedTuple):
     """The reason that bars this node from the address. It is also known while another reason bars the lease."""
     check: Reason | None = None
     """The reason that `node_check` gives; None if the node passes it, or if there is no such check."""
+    recovers_vms: bool = False
+    """True while the VM core has a recovery under way that a hand-over would interrupt (I6)."""
 
 
 class Probes(NamedTuple):

@@ -13,7 +13,7 @@ from coroctl.decision.vms.actions import Alarm, Answer, Command, Log, LogEvent, 
 from coroctl.decision.vms.core import Start, boot
 from coroctl.decision.vms.events import Done, Failed, Hypervisor, Leaving, Tick, VmRequest
 from coroctl.decision.vms.node.dormant import is_dormant
-from coroctl.decision.vms.node.identity import UNDEFINED
+from coroctl.decision.vms.node.undefined_vms import UNDEFINED
 from coroctl.decision.vms.types import Domain, Notice, Position, Report, Seen, Stop, Wanted
 from tests.decision.build_estate import ME, THREE, TWO, Holder, managed_vm
 

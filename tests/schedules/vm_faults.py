@@ -13,7 +13,7 @@ from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.hypervisor import sim_vm
 from tests.simulator.fault_types import Fault, Kind
 from tests.simulator.migration import COPY_US, MigrationFault
-from tests.simulator.vm_checker import NAMESAKE, guest_of
+from tests.simulator.vm_checker import NAMESAKE, REBUILT, guest_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -123,6 +123,15 @@ def namesake(cluster: Cluster, fault: Fault) -> None:
             here.put(other._replace(domain=other.domain._replace(name=name)))
             if fault.us:
                 cluster.timeline.after(fault.us, delete_guest, here, guest_of(other.domain))
+
+
+def rebuild(cluster: Cluster, fault: Fault) -> None:
+    """Create and start VMs with the names and disks of others, and new UUIDs. The names must be free on that node."""
+    here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
+    for name in map(str, fault.extra):
+        vm = sim_vm(name, Seen.RUNNING)
+        assert name not in here.all
+        here.put(vm._replace(domain=vm.domain._replace(uuid=vm.domain.uuid + REBUILT)))
 
 
 def delete_guest(here: Hypervisor, guest: str) -> None:
@@ -270,6 +279,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.VIRSH_UNDEFINE: virsh_undefine,
     Kind.STALE_DEFINITION: stale_definition,
     Kind.NAMESAKE: namesake,
+    Kind.REBUILD: rebuild,
     Kind.LIBVIRTD_STOPS: libvirtd_stops,
     Kind.COMMAND_FAILS: command_fails,
     Kind.COMMAND_SLOW: command_slow,

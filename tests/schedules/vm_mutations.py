@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 DIRECTED = {
     "follow_only_the_holder": "machines-rule-follow-the-holder",
     "acknowledged_by_all": "machines-rule-acknowledged",
+    "acknowledged_by_majority": "machines-rule-majority",
     "acknowledged_in_one_history": "machines-lost-grant",
     "settled_before_start": "machines-rule-settled",
     "heard_the_epoch": "machines-rule-heard",
@@ -37,6 +38,8 @@ DIRECTED = {
     "start_asks_other_nodes": "machines-first-start-beside-a-silent-host",
     "kept_before_forgotten": "machines-forgotten-in-a-move",
     "alias_is_not_started": "machines-running-under-another-name",
+    "undefined_is_not_started": "machines-rebuilt",
+    "deleted_is_not_recovered": "machines-rebuilt-on-another-host",
     "outage_ends_catching_up": "machines-libvirtd-returns-to-a-stale-inventory",
     "status_after_off": "fence-lies-about-a-frozen-node",
     "signs_through_others": "watchdog-cut-off-in-two-steps",
@@ -44,6 +47,7 @@ DIRECTED = {
     "watchdog_grace": "watchdog-fed-on-for-a-while",
     "armed_by_majority": "watchdog-disarmed-in-a-cut",
     "disarm_is_told": "watchdog-cannot-be-disarmed-alone",
+    "start_counts_for_watchdog": "watchdog-and-a-hanging-start",
     "feed_needs_quorum": "watchdog-instead-of-a-pause",
 }
 """The scenario that notices that a rule is missing."""

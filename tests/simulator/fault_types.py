@@ -88,6 +88,7 @@ class Kind(Enum):
     VIRSH_UNDEFINE = "virsh-undefine"
     STALE_DEFINITION = "stale-definition"
     NAMESAKE = "namesake"
+    REBUILD = "rebuild"
     LIBVIRTD_STOPS = "libvirtd-stops"
     COMMAND_FAILS = "order-fails"
     COMMAND_SLOW = "order-slow"

@@ -28,11 +28,15 @@ if TYPE_CHECKING:
 
 PAUSED_WITHIN_US = 10 * SECOND
 NAMESAKE = "the namesake of "
+REBUILT = ", rebuilt"
 
 
 def guest_of(domain: Domain) -> str:
-    """Return the name that a guest had at first, which its UUID keeps. A namesake is another guest."""
-    return domain.uuid.removeprefix("uuid of ")
+    """Return the name that a guest had at first, which its UUID keeps. A namesake is another guest.
+
+    A VM that was rebuilt has a new UUID, but counts as the same guest, because it has the same disks.
+    """
+    return domain.uuid.removeprefix("uuid of ").removesuffix(REBUILT)
 
 
 class Made(NamedTuple):
@@ -276,4 +280,5 @@ class VmChecker:
         if (vm.node, vm.name) not in self.undefined_by_hand:
             return False
         state = self.checker.cluster.sim_nodes[vm.node].vm_core.state
-        return state is not None and state.local.undefined.get(vm.name) == vm.grant
+        note = state.local.undefined.get(vm.name) if state is not None else None
+        return note is not None and note.grant == vm.grant

@@ -9,7 +9,7 @@ from coroctl.analysis.alarms.corolistener import lacks_quorum
 from coroctl.catalogue.alarms import reported_fields, reported_row
 from coroctl.catalogue.alarms.short import HEADLINE_CELLS, SHORT
 from coroctl.catalogue.row import fill
-from coroctl.decision.vms.types import LACKS, NOTICES_MAX, OWNER_LACKS, WHY_MAX
+from coroctl.decision.vms.types import LACKS, NOTICES_MAX, OWNER_LACKS, WAITS, WHY_MAX
 from coroctl.words import agreeing, and_more, plural
 
 if TYPE_CHECKING:
@@ -40,7 +40,9 @@ def about_vms(snapshot: Snapshot, now: float) -> Iterator[Finding]:
         key = "machines.paused/no-quorum" if no_quorum else "machines.paused"
         yield found(key, nodeid, count=count, vms=_named(names, count))
     for notice in summary.notices:
-        if notice.unplaced:
+        if notice.unplaced and notice.text.startswith(WAITS):
+            yield found("machines.not-placed/waits", None, vm=notice.machine, why=notice.text)
+        elif notice.unplaced:
             attempt = next_attempt(notice.retry_s, now)
             yield found("machines.not-placed/retry", None, vm=notice.machine, why=notice.text, attempt=attempt)
         else:

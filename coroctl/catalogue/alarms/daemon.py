@@ -224,8 +224,8 @@ ROWS = (
 )
 
 VM_ROWS = (
-    Row("machines.store", CRITICAL, "the VM inventory cannot be written", _DISK),
-    Row("machines.behind", CRITICAL, "a replica of the VM inventory is not keeping up[: {nodes:nodes}]",
+    Row("machines.store", DEGRADED, "the VM inventory cannot be written", _DISK),
+    Row("machines.behind", DEGRADED, "a replica of the VM inventory is not keeping up[: {nodes:nodes}]",
         "check that node's corolistener and disk: coroctl inventory status", on=ANY_NODE),
     Row("machines.unopened", CRITICAL, "the VM inventory cannot be opened",
         "bring the nodes with replication: on back online; coroctl inventory status lists them", on=ANY_NODE),

@@ -196,6 +196,8 @@ VM_ROWS = (
     Row("machines.not-placed/retry", CRITICAL, "no node could start {vm}: {why}",
         "{attempt}; to repair its definition, run coroctl vm stop {vm:text word}, edit it with virsh on the node that"
         " coroctl vms then shows, and run coroctl vm start {vm:text word}", on=ANY_NODE),
+    Row("machines.not-placed/waits", CRITICAL, "{vm} is not started: {why}",
+        "it is started as soon as that wait ends; coroctl vms shows the other VMs", on=ANY_NODE),
     Row("machines", CRITICAL, "{detail}", "check coroctl events", on=ANY_NODE),
     Row("machines.down", CRITICAL, "{share} down: {vms}",
         "coroctl vms shows what each one waits for, and coroctl events what has happened", on=ANY_NODE),

@@ -161,7 +161,7 @@ IN_HISTORY: Final = {
         Row("node-failed/shutdown", INFO, "{of:node} shut down cleanly, with no VM running"),
         Row("machine-adopted", INFO, "{machine} on {of:node} is now managed"),
         Row("machine-forgotten", INFO, "{machine} is no longer managed[: {text}]"),
-        Row("machine-wanted-off", INFO, "{machine} is to be stopped, and kept off[, as requested by {by}]"),
+        Row("machine-wanted-off", INFO, "{machine} is to be stopped, and kept off[, as requested by {by}][: {text}]"),
         Row("machine-wanted-running", INFO, "{machine} is kept running from now on[, as requested by {by}][: {text}]"),
         Row("machine-ended", WARNING, "{machine} stopped on {who}: {text}"),
         Row("machine-stayed", WARNING, "{machine} was not migrated: {text}"),

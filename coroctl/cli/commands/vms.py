@@ -13,6 +13,7 @@ from coroctl.analysis.alarms.vms import next_attempt
 from coroctl.analysis.vms import DORMANT, VmView, stopped_vms
 from coroctl.cli import target
 from coroctl.cli.text import table
+from coroctl.decision.vms.types import WAITS
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 from coroctl.model.vms import Unmanaged
@@ -87,6 +88,8 @@ def _unprotected(vms: tuple[VmView, ...], unmanaged: Unmanaged | None, name: Cal
 
 
 def _notice(one: Json, node: str, now: float) -> str:
+    if one["unplaced"] and one["text"].startswith(WAITS):
+        return plain(f"{one['machine']} is not started: {one['text']}")
     if one["unplaced"]:
         return plain(f"{one['machine']} is waiting: {one['text']}; {next_attempt(one['retry_s'], now)}")
     return plain(f"warning: {one['machine']} on {node}: {one['text']}")

@@ -333,6 +333,8 @@ class VmCoreLoop:
                 adapters.fences.disarm()
             case actions.Silenced(node):
                 tell(lease.Silenced(node))
+            case actions.KeepLease(is_needed):
+                tell(lease.RecoveryChanged(is_needed))
             case actions.PublishStatus(vm_status):
                 tell(lease.VmStatusChanged(vm_status))
             case actions.Answer(to, answer):

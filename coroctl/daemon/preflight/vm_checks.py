@@ -34,8 +34,9 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import COLD
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.master import other_copies
+from coroctl.decision.vms.master.adoption import may_replace
 from coroctl.decision.vms.master.forgetting import is_defined_on_owner
-from coroctl.decision.vms.master.requests import CLOSED, immovable, misfit
+from coroctl.decision.vms.master.requests import CLOSED, cancels_move, immovable, misfit
 from coroctl.decision.vms.node.live_migration import may_be_live, under_way
 from coroctl.decision.vms.types import BY_ITSELF, NOTHING, ManagedVm, Seen, Wanted
 from coroctl.words import agreeing, listed, plural
@@ -117,6 +118,8 @@ def stops_vm(subject: Subject) -> bool:
         return False
     if vm is None:
         return not is_sure(subject)
+    if cancels_move(vm, subject.node):
+        return False
     return (may_run(vm) or (vm.node != NOBODY and vm.seen is Seen.PAUSED)) and not _moves_live(subject)
 
 
@@ -127,22 +130,11 @@ def _holder(subject: Subject) -> Iterator[Check]:
     holder = surveyed_holder(subject.ctx)
     if holder is None:
         yield safe("holder", "", NO_MASTER)
+    elif subject.ctx.files.settings.is_witness(holder.node):
+        yield safe("holder", "", f"the witness {subject.label(holder.node)} holds the lease; this change needs a host")
     else:
-        name = subject.label(holder.node)
-        well = f"{name} is master and will make the change" if master_of(subject.ctx) == holder.node else ""
-        wrong = f"{name} holds the lease but is not master; this change needs a master{_way_to_master(subject)}"
-        yield safe("holder", well, wrong)
-
-
-def _way_to_master(subject: Subject) -> str:
-    hosts = [member for member in subject.ctx.files.settings.members if not member.witness]
-    suspended = [member.node for member in hosts if member.suspended]
-    if not suspended:
-        return ""
-    if len(suspended) == 1:
-        return f", and {subject.label(suspended[0])} is suspended: first run {way_back(subject, suspended[0])}"
-    which = "all hosts" if len(suspended) == len(hosts) else listed(map(subject.label, suspended))
-    return f", and {which} are suspended: first run coroctl resume NODE"
+        role = "is master" if master_of(subject.ctx) == holder.node else "holds the lease,"
+        yield safe("holder", f"{subject.label(holder.node)} {role} and will make the change", "")
 
 
 def way_back(subject: Subject, node: NodeId) -> str:
@@ -159,8 +151,8 @@ def _inventory(subject: Subject) -> Iterator[Check]:
     elif is_sure(subject) or (subject.known is not None and subject.plan.verb is ChangeKind.VM_ADOPT):
         # The first adoption begins the inventory, and so needs none.
         yield Check("inventory", Verdict.PASS, "this node's inventory is up to date", safety=True)
-    elif subject.known is not None and subject.known.facts.is_master:
-        text = "this node is master, and has no inventory: nothing was adopted, or replication is not complete"
+    elif subject.known is not None and subject.known.facts.may_lead:
+        text = "this node holds the lease, and has no inventory: nothing was adopted, or replication is not complete"
         yield Check("inventory", Verdict.WARN, text, safety=True)
     else:
         text = "this node's inventory is outdated or does not exist yet; the master will use its own"
@@ -194,11 +186,23 @@ def _adoptable(subject: Subject) -> Iterator[Check]:
         yield safe("managed", "", f"its UUID is already managed as {former}; to keep the new name, first run {forget}")
     elif vm is None:
         yield safe("managed", "no VM of that name is managed", "")
+    elif _replaces_managed_vm(subject):
+        text = f"the managed VM of that name (uuid {vm.uuid}) is gone from {subject.label(vm.node)}"
+        yield Check("managed", Verdict.WARN, f"{text}; this one takes its place", safety=True)
     elif vm.node not in (subject.node, NOBODY) or (found is not None and found.domain.uuid != vm.uuid):
         text = f"another VM of that name is managed, {_where(subject, vm)}"
         yield safe("managed", "", text)
     else:
         yield safe("managed", f"it is managed, {_where(subject, vm)}: its definition is read again", "")
+
+
+def _replaces_managed_vm(subject: Subject) -> bool:
+    """Return True if the VM that was found is a rebuilt one, by the master's own rules (M12 d)."""
+    vm = subject.vm
+    found = subject.looked_up.vm.found
+    if vm is None or found is None or found.domain.uuid == vm.uuid:
+        return False
+    return may_replace(vm, subject.node, status_of(subject, vm.node))
 
 
 def _not_found(subject: Subject) -> Check:
@@ -216,7 +220,8 @@ def _not_found(subject: Subject) -> Check:
 def _copies(subject: Subject) -> Iterator[Check]:
     """Check that no other node has a process of the VM, by the master's own rules (M9 a)."""
     found = subject.looked_up.vm.found
-    if found is None or subject.known is None or not other_copies.are_at_risk(subject.vm):
+    known = None if _replaces_managed_vm(subject) else subject.vm
+    if found is None or subject.known is None or not other_copies.are_at_risk(known):
         return
     name = subject.name
     copies = other_copies.from_answers(subject.known.facts, subject.node, found)
@@ -246,7 +251,7 @@ def unanswered(subject: Subject, copies: other_copies.OtherCopies) -> str:
 def _target(subject: Subject) -> Iterator[Check]:
     """Check whether the node can take the VM, by the master's own rules."""
     vm, known = subject.vm, subject.known
-    if vm is None or known is None or vm.node == subject.node:
+    if vm is None or known is None or (vm.node == subject.node and not under_way(vm)):
         return
     vm_status = status_of(subject, subject.node)
     epoch = known.facts.leader.term if known.facts.leader is not None else 0
@@ -285,7 +290,7 @@ def _elsewhere(subject: Subject) -> Iterator[Check]:
     run without reporting it off, unless it has left or cannot be started now.
     """
     vm = subject.vm
-    if vm is None:
+    if vm is None or cancels_move(vm, subject.node):
         return
     if was_migrated_away(subject, vm):
         text = f"{vm.name} was migrated away from {subject.label(vm.node)}, and may be running on another host"
@@ -325,7 +330,12 @@ def _forgettable(subject: Subject) -> Iterator[Check]:
 
 
 def _has_earlier_master(subject: Subject) -> bool:
-    return master_of(subject.ctx) in subject.facts.before_protocol_7
+    return _holding_node(subject) in subject.facts.before_protocol_7
+
+
+def _holding_node(subject: Subject) -> NodeId | None:
+    holder = surveyed_holder(subject.ctx)
+    return None if holder is None else holder.node
 
 
 def _dead(subject: Subject) -> Iterator[Check]:
@@ -378,6 +388,8 @@ def _adopt(subject: Subject) -> Iterator[Effect]:
         "machine",
         f"{name}{uuid} on {where} is managed from now on; its state does not change, and autostart is turned off",
     )
+    if _replaces_managed_vm(subject):
+        yield Effect("machine", f"the former {name} is forgotten, and its definition is saved to a file")
     if found is not None and found.domain.seen is Seen.OFF:
         start = f"coroctl vm start {shlex.quote(name)}"
         yield Effect("recovery", f"it stays off; it is protected once you start it, with {start} or with virsh")
@@ -410,7 +422,7 @@ def _forget(subject: Subject) -> Iterator[Effect]:
     else:
         text = f"{name} is being handed to {subject.label(vm.node)}; if it cannot start, it is defined on a node, off"
         yield Effect("machine", f"{text}; it is then no longer managed")
-    if not is_earlier and (master := master_of(subject.ctx)) is not None:
+    if not is_earlier and (master := _holding_node(subject)) is not None:
         text = f"its definition, NVRAM and TPM state are first saved to a file on {subject.label(master)}"
         yield Effect("machine", text)
     yield Effect("recovery", "it is neither paused, nor moved, nor started elsewhere; autostart stays off")
@@ -420,6 +432,10 @@ def _move(subject: Subject) -> Iterator[Effect]:
     name, vm, to = subject.name, subject.vm, subject.label(subject.node)
     if vm is None:
         yield Effect("machine", f"{name} moves to {to}: live if that is possible, else it is stopped and started")
+        return
+    if cancels_move(vm, subject.node):
+        yield Effect("machine", f"the move of {name} to {subject.label(vm.to)} is cancelled, and it stays on {to}")
+        yield Effect("machine", "a shutdown that has begun is completed, and the guest boots again")
         return
     if vm.to and vm.to != subject.node:
         yield Effect("machine", f"it was on its way to {subject.label(vm.to)}; that move is cancelled")

@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.hosts import lacks
-from coroctl.decision.vms.node import reports
-from coroctl.decision.vms.node.identity import UNDEFINED
+from coroctl.decision.vms.node import reports, undefined_vms
 from coroctl.decision.vms.node.live_migration import is_in_doubt
 from coroctl.decision.vms.node.strays import MISSING
 from coroctl.decision.vms.types import Seen
@@ -23,7 +22,7 @@ def is_sure(subject: Subject) -> bool:
     if subject.known is None:
         return False
     replica = subject.known.vm_state.replica
-    leads = subject.known.facts.is_master and subject.known.vm_state.master.opened > 0
+    leads = subject.known.facts.may_lead and subject.known.vm_state.master.opened > 0
     return leads or (replica.floor is not None and replica.inventory.position >= replica.floor)
 
 
@@ -73,7 +72,13 @@ def was_migrated_away(subject: Subject, vm: ManagedVm) -> bool:
 
 def was_undefined(subject: Subject, vm: ManagedVm) -> bool:
     """Return True if the owner says that somebody has removed the VM's definition (M12)."""
-    return UNDEFINED in warnings_about(subject, vm, vm.node)
+    has_warning = undefined_vms.UNDEFINED in warnings_about(subject, vm, vm.node)
+    return has_warning or undefined_vms.is_said_undefined(status_of(subject, vm.node), vm)
+
+
+def was_replaced(subject: Subject, vm: ManagedVm) -> bool:
+    """Return True if the owner says that another VM has taken this one's name (M12 d)."""
+    return undefined_vms.reported_code(status_of(subject, vm.node), vm) == undefined_vms.REPLACED_CODE
 
 
 def runs(vm: ManagedVm) -> bool:

@@ -18,6 +18,7 @@ from coroctl.daemon.preflight.vm_knowledge import (
     runs,
     status_of,
     was_migrated_away,
+    was_replaced,
     was_undefined,
 )
 from coroctl.decision.lease_types import NOBODY
@@ -201,7 +202,7 @@ def _copies(subject: Subject) -> Iterator[Check]:
 
 
 def _elsewhere(subject: Subject) -> Iterator[Check]:
-    """Report each VM that may run on another host, where no request reaches it. Its owner will not start it (P2)."""
+    """Report each VM that may run where no request reaches it. Its owner will not start it (P2)."""
     is_in_vain = subject.plan.verb is ChangeKind.VM_START and not subject.is_for_all_vms
     for vm in _concerned(subject):
         if text := _whereabouts(subject, vm):
@@ -209,6 +210,9 @@ def _elsewhere(subject: Subject) -> Iterator[Check]:
 
 
 def _whereabouts(subject: Subject, vm: ManagedVm) -> str:
+    if was_replaced(subject, vm):
+        adopt = f"coroctl vm adopt {shlex.quote(vm.name)} {vm_checks.as_argument(subject, vm.node)}"
+        return f"{vm.name} on {subject.label(vm.node)} is a new VM with another UUID, which is not managed: run {adopt}"
     if was_migrated_away(subject, vm):
         text = f"{vm.name} was migrated away from {subject.label(vm.node)}, and may be running on another host"
         if subject.plan.verb is ChangeKind.VM_STOP:

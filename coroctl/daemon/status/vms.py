@@ -221,6 +221,7 @@ def notices(
         others,
         own,
         master.unplaced,
+        master.holdups,
         local.missing,
         local.spared,
         local.renamed,

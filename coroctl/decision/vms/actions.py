@@ -164,6 +164,12 @@ class Silenced(NamedTuple):
     node: NodeId
 
 
+class KeepLease(NamedTuple):
+    """Tell the lease core whether a recovery is under way that a hand-over would interrupt (I6)."""
+
+    is_needed: bool
+
+
 class PublishStatus(NamedTuple):
     """Put this VM status into all further heartbeats. The lease core gets it before later actions of the list begin."""
 
@@ -271,6 +277,7 @@ Action = (
     | StepDone
     | StepFailed
     | Silenced
+    | KeepLease
     | PublishStatus
     | Log
     | RaiseAlarm

@@ -33,7 +33,18 @@ from coroctl.decision.vms.events import (
     Watchdog,
 )
 from coroctl.decision.vms.inventory import EMPTY, Inventory
-from coroctl.decision.vms.master import dead_nodes, forgetting, owner_reports, placement, requests, wanted_state
+from coroctl.decision.vms.master import (
+    acknowledgement,
+    adoption,
+    dead_nodes,
+    forgetting,
+    holdups,
+    lease_keeping,
+    owner_reports,
+    placement,
+    requests,
+    wanted_state,
+)
 from coroctl.decision.vms.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.vms.node import definitions, local_vms, remembered, watchdog
 from coroctl.decision.vms.state import Instance, LocalVms, Replica, VmState, VmStepContext
@@ -69,7 +80,9 @@ def boot(start: Start) -> VmState:
             lost=start.lost or start.inventory.position == NOTHING,
             damaged=start.lost,
         ),
-        local=LocalVms(remembered=start.remembered, stored=start.remembered),
+        local=LocalVms(
+            undefined=remembered.read_undefined(start.remembered), remembered=start.remembered, stored=start.remembered
+        ),
         problem=start.problem,
     )
 
@@ -82,6 +95,7 @@ def step(vm_state: VmState, given: Input) -> tuple[VmState, list[Action]]:
         ctx.problem = ""
     absorb(ctx, given.event)
     replication.lead(ctx)
+    acknowledgement.settle(ctx)
     replication.follow(ctx)
     replication.warn_of_set_aside(ctx)
     dead_nodes.follow(ctx)
@@ -93,6 +107,9 @@ def step(vm_state: VmState, given: Input) -> tuple[VmState, list[Action]]:
     definitions.watch(ctx)
     replication.store(ctx)
     requests.follow_up(ctx)
+    acknowledgement.watch_replicas(ctx)
+    holdups.note_holdups(ctx)
+    lease_keeping.note_recovery(ctx)
     requests.follow_steps(ctx)
     publish_status(ctx)
     ctx.do(Wake(ctx.wake))
@@ -122,12 +139,12 @@ def absorb(ctx: VmStepContext, event: Event) -> None:  # noqa: C901  (one line a
             local_vms.ended(ctx, number, None, detail)
         case Failed(number, why):
             replication.pull_failed(ctx, number)
-            requests.read_failed(ctx, number, why)
+            adoption.refuse_unread(ctx, number, why)
             owner_reports.read_failed(ctx, number)
             forgetting.not_kept(ctx, number, why)
             local_vms.ended(ctx, number, why)
         case DomainRead():
-            requests.read(ctx, event)
+            adoption.take_reading(ctx, event)
             owner_reports.read(ctx, event)
         case CopiesFound():
             wanted_state.copies_found(ctx, event)

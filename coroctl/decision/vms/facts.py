@@ -96,6 +96,13 @@ class Facts(NamedTuple):
     """For each node, the newest datagram of an incarnation that is not accepted yet."""
     out_of_service: bool = False
     """This node is suspended by an operator, or fenced by storage, whether or not it has quorum."""
+    is_coordinator: bool = False
+    """This node holds a valid lease, and is neither master nor a witness."""
+
+    @property
+    def may_lead(self) -> bool:
+        """I1: whether this node may open an epoch of the inventory, and fence. That does not depend on the service."""
+        return self.is_master or self.is_coordinator
 
     def is_closed(self, node: NodeId) -> bool:
         """Return True if the node is in maintenance, and so gets no further VMs."""
@@ -117,10 +124,11 @@ def facts_of(state: State, now: int) -> Facts:
         for node, peer in state.peers.items()
         if peer.advertised is not None
     }
+    is_master = until > now and state.role_change.has_resources and not state.role_change.demoting
     return Facts(
         leader_of(state, nodes),
         until,
-        until > now and state.role_change.has_resources and not state.role_change.demoting,
+        is_master,
         state.environment.role is Role.SUSPENDED,
         nodes,
         settings.inventory_replicas,
@@ -144,6 +152,7 @@ def facts_of(state: State, now: int) -> Facts:
         state.disk.wanted.decided.takeover_waits,
         strangers=tuple((node, peer.stranger) for node, peer in state.peers.items() if peer.stranger),
         out_of_service=is_out_of_service(state, state.instance.node),
+        is_coordinator=until > now and not is_master and not settings.is_witness(state.instance.node),
     )
 
 
@@ -229,6 +238,7 @@ def differs(before: State, after: State) -> bool:
                 return True
     return (
         before.claim.lease_state is not after.claim.lease_state
+        or bool(before.claim.sent_at) is not bool(after.claim.sent_at)
         or before.role_change.has_resources is not after.role_change.has_resources
         or before.role_change.demoting is not after.role_change.demoting
         or before.environment.role is not after.environment.role

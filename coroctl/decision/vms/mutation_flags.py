@@ -13,7 +13,9 @@ class MutationFlags(NamedTuple):
     follow_only_the_holder: bool = True
     """I3: a replica takes operations only from the holder of the newest lease, and only without a gap."""
     acknowledged_by_all: bool = True
-    """I4: the answer is ok only when every replica that is heard has stored the operation."""
+    """I4: the answer is ok only when other replicas than the holder's own have stored the operation."""
+    acknowledged_by_majority: bool = True
+    """I4: a late replica is passed over only if replicas with a majority of the votes have stored the operation."""
     acknowledged_in_one_history: bool = True
     """I5: a node accepts what the holder has acknowledged only while its inventory follows the holder's opening."""
     heard_the_epoch: bool = True
@@ -47,6 +49,10 @@ class MutationFlags(NamedTuple):
     """M11: a VM is forgotten only when its definition is in a file."""
     alias_is_not_started: bool = True
     """M12: a VM is not started while another node runs its UUID under another name."""
+    undefined_is_not_started: bool = True
+    """M12 (c, d): a VM that was undefined or replaced on its owner is neither started nor released."""
+    deleted_is_not_recovered: bool = True
+    """M12 (e): a VM that its owner had reported as deleted stays off when that node fails."""
     outage_ends_catching_up: bool = True
     """M1: a node that has stopped following the inventory, for want of a hypervisor, must catch up again."""
     pause_below_quorum: bool = True
@@ -65,6 +71,8 @@ class MutationFlags(NamedTuple):
     """D2: a majority must know the watchdog as armed."""
     disarm_is_told: bool = True
     """D2: a watchdog is disarmed only after a majority has heard of it."""
+    start_counts_for_watchdog: bool = True
+    """D2: a VM that may be starting counts like one that runs."""
     feed_needs_quorum: bool = True
     """D2: a node that holds something feeds its watchdog only while it is quorate."""
 

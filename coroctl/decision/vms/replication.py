@@ -1,11 +1,6 @@
-"""The inventory and its replicas: who makes operations (I1), on what (I2), who follows (I3), what is acknowledged (I4).
+"""The inventory and its replicas: who makes operations (I1), on what (I2), and who follows (I3).
 
-Why every later inventory contains an acknowledged operation: the holder's lease was valid, so voters of majority weight
-had echoed the holder within L, and all of those voters that have a replica had stored the operation. The next holder
-has the votes of a majority. The two majorities share a voter. Its vote came in a heartbeat with the position of its
-replica, and after its promise to the former holder had run out. So the next holder heard of that position, or of a
-larger one, before it opened its epoch. (With replication on in a minority only, the shared voter may have no replica:
-lint warns.)
+`master/acknowledgement.py` decides what is acknowledged (I4).
 """
 
 from __future__ import annotations
@@ -40,7 +35,7 @@ def keeps(ctx: VmStepContext) -> bool:
 
 def leads(ctx: VmStepContext) -> bool:
     """I1: return True if this node may make operations now."""
-    return ctx.facts.is_master and ctx.master.opened > 0
+    return ctx.facts.may_lead and ctx.master.opened > 0
 
 
 def make(ctx: VmStepContext, change: Change, actor: str = "") -> Position:
@@ -146,7 +141,7 @@ def pulled(ctx: VmStepContext, number: int, batch: Batch) -> None:
         if ctx.instance.mutation_flags.follow_only_the_holder and not follows(operation, ctx.inventory.position):
             return
         take(ctx, operation)
-    if not ctx.facts.is_master:
+    if not ctx.facts.may_lead:
         ctx.replica = ctx.replica._replace(lost=False)
 
 
@@ -173,13 +168,13 @@ def take_whole(ctx: VmStepContext, whole: Inventory, source: NodeId) -> None:
 
 
 def needs_inventory(ctx: VmStepContext) -> bool:
-    """Return True if this node follows the inventory: it has a replica or a hypervisor, or is master."""
-    return keeps(ctx) or ctx.local.domains is not None or ctx.facts.is_master
+    """Return True if this node follows the inventory: it has a replica or a hypervisor, or leads."""
+    return keeps(ctx) or ctx.local.domains is not None or ctx.facts.may_lead
 
 
 def wanted(ctx: VmStepContext) -> NodeId:
     """Return the node from which this node would pull now; NOBODY if it need not pull."""
-    if ctx.facts.is_master:
+    if ctx.facts.may_lead:
         return NOBODY if ctx.master.opened else best(ctx)
     leader = ctx.facts.leader
     if leader is None or leader.node == ctx.instance.node or not needs_inventory(ctx):
@@ -253,14 +248,13 @@ def best(ctx: VmStepContext) -> NodeId:
 
 
 def lead(ctx: VmStepContext) -> None:
-    """As master: open the epoch once no heard node has a newer inventory; then update what is acknowledged."""
-    if not ctx.facts.is_master:
+    """As holder: open the epoch once no heard node has a newer inventory."""
+    if not ctx.facts.may_lead:
         ctx.master = ctx.master._replace(opened=0)
         ctx.over(Alarm.UNOPENED)
         return
     if not ctx.master.opened:
         open_epoch(ctx)
-    settle(ctx)
 
 
 def open_epoch(ctx: VmStepContext) -> None:
@@ -312,28 +306,3 @@ def why_not(ctx: VmStepContext) -> str:
 def weight(ctx: VmStepContext, nodes: frozenset[NodeId]) -> int:
     """Return the sum of the nodes' votes."""
     return sum(ctx.facts.weights.get(node, 0) for node in nodes)
-
-
-def settle(ctx: VmStepContext) -> None:
-    """I4: update the position up to which every heard replica has stored. Without a replica nothing is acknowledged."""
-    if not leads(ctx):
-        return
-    positions = [ctx.replica.stored] if keeps(ctx) else []
-    if ctx.instance.mutation_flags.acknowledged_by_all:
-        for node, fact in heard(ctx).items():
-            if node in ctx.facts.replicas:
-                positions.append(fact.vm_status.position)
-                ctx.wake_at(fact.heard_until + 1)
-    reached = min((*positions, ctx.inventory.position)) if positions else NOTHING
-    # I5: a replica from before this opening may lack operations that have a lower position than its own.
-    if same_opening(reached, ctx.inventory.position) and reached > ctx.replica.acknowledged:
-        ctx.replica = ctx.replica._replace(acknowledged=reached)
-
-
-def behind(ctx: VmStepContext, position: Position) -> list[NodeId]:
-    """Return the nodes whose replicas are heard, and have not stored that position yet."""
-    nodes = [
-        node for node, fact in heard(ctx).items() if node in ctx.facts.replicas and fact.vm_status.position < position
-    ]
-    own = [ctx.instance.node] if keeps(ctx) and ctx.replica.stored < position else []
-    return sorted((*own, *nodes))

@@ -13,7 +13,18 @@ from coroctl.decision.vms.actions import Action, EndAlarm, Log, RaiseAlarm, Reme
 from coroctl.decision.vms.inventory import EMPTY, Inventory
 from coroctl.decision.vms.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.vms.types import EMPTY as NO_VMS
-from coroctl.decision.vms.types import NOTHING, Domain, Notice, Operation, Position, Report, Seen, VmStatus, Wait
+from coroctl.decision.vms.types import (
+    NOTHING,
+    Domain,
+    ManagedVm,
+    Notice,
+    Operation,
+    Position,
+    Report,
+    Seen,
+    VmStatus,
+    Wait,
+)
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import Step
@@ -62,7 +73,7 @@ class Replica(NamedTuple):
     """M1: the newest operation that the holder had made when this node first heard it mutually since this node started,
     or was last below quorum, suspended or not following; None: not heard yet."""
     acknowledged: Position = NOTHING
-    """Every replica that the holder heard has stored the operations of `inventory` up to this position (I4, I5)."""
+    """The operations of `inventory` are acknowledged up to this position (I4, I5)."""
 
 
 class Waiting(NamedTuple):
@@ -94,6 +105,8 @@ class Forgetting(NamedTuple):
     path: str = ""
     has_stopped: bool = False
     """The request has ended the VM's retries, so it can no longer be answered as refused."""
+    successor: ManagedVm | None = None
+    """For an adoption: the rebuilt VM that takes the forgotten one's place (M12 d)."""
 
 
 class DefinitionRead(NamedTuple):
@@ -121,6 +134,21 @@ class Unplaced(NamedTuple):
     should_run: bool = True
 
 
+class AwaitedStore(NamedTuple):
+    """An operation that a reachable replica has not stored yet, and since when the holder has waited for that."""
+
+    position: Position
+    since: int
+
+
+class Holdups(NamedTuple):
+    """What VMs that should run wait for, by name, and since when all of that is unchanged (master/holdups.py)."""
+
+    reasons: dict[str, str] = {}  # noqa: RUF012  (replaced, never changed)
+    since: int = 0
+    are_stalled: bool = False
+
+
 class MasterState(NamedTuple):
     """What this node knows as holder."""
 
@@ -133,14 +161,18 @@ class MasterState(NamedTuple):
     forgetting: tuple[Forgetting, ...] = ()
     answered: tuple[Answer, ...] = ()
     """The newest answers: a request that is repeated before the lease core knows its answer has no second effect."""
-    unsettled_since: int = 0
-    """Since when an operation has been waiting for its acknowledgement; 0: none waits."""
+    awaited_stores: dict[NodeId, AwaitedStore] = {}  # noqa: RUF012  (replaced, never changed)
     steps: tuple[tuple[int, Step, int], ...] = ()
     """Steps that the lease core has asked for and that are not done: number, step, time of the request."""
     stranded: dict[str, int] = {}  # noqa: RUF012  (replaced, never changed)
     """VMs without an owner that their target cannot take, and since when."""
     definitions: dict[str, DefinitionRead] = {}  # noqa: RUF012
     unplaced: dict[str, Unplaced] = {}  # noqa: RUF012
+    holdups: Holdups = Holdups()
+    keeps_lease: bool = False
+    """The lease core was last told that a recovery is under way (I6)."""
+    keeps_lease_from: int = 0
+    """It is not told so before this time. This outlasts the lease."""
 
 
 class OutgoingMigration(NamedTuple):
@@ -174,6 +206,18 @@ class Released(NamedTuple):
     """Why its start failed."""
 
 
+class UndefinedVm(NamedTuple):
+    """An owner's note that somebody else has removed the definition of its VM (M12 c)."""
+
+    uuid: str
+    grant: Position
+    """The VM is not defined again under this grant."""
+    xml_digest: int
+    """Identifies the inventory's definition under that grant."""
+    has_namesake: bool = False
+    """Another VM has the name now. This is not stored."""
+
+
 class LocalVms(NamedTuple):
     """This node's own VMs."""
 
@@ -189,8 +233,7 @@ class LocalVms(NamedTuple):
     """Own VMs whose stop request this incarnation has carried out, and the grant that holds the request (M10)."""
     defined: dict[str, Position] = {}  # noqa: RUF012
     """Own VMs that this incarnation has defined, and under which grant: these definitions are no leftovers (M7 c)."""
-    undefined: dict[str, Position] = {}  # noqa: RUF012
-    """Own VMs whose definition somebody else has removed, and under which grant (M12)."""
+    undefined: dict[str, UndefinedVm] = {}  # noqa: RUF012
     renamed: dict[str, Domain] = {}  # noqa: RUF012
     """Managed VMs that are here under another name, by their name in the inventory (M12)."""
     rivals: dict[str, NodeId] = {}  # noqa: RUF012

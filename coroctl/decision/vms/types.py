@@ -277,7 +277,7 @@ class VmStatus(NamedTuple):
     head: Position = NOTHING
     """From a holder that has opened its epoch: the newest operation that it has made, stored or not."""
     acknowledged: Position = NOTHING
-    """From a holder: every replica that it hears has stored the operations up to this position (I4)."""
+    """From a holder: the operations up to this position are acknowledged (I4)."""
     obeys: Position = NOTHING
     """Up to this position the sender knows which VMs it owns, and it has heard the current epoch (M1)."""
     running: int = UNKNOWN_COUNT
@@ -311,6 +311,8 @@ NOTICES_MAX = 3
 """Maximum number of notices in one heartbeat. They may stand for months, and a heartbeat should fit in one packet."""
 LACKS = "it would not start there, because these are missing: "
 """How a notice begins if its node could not start the VM. Before protocol 7, nothing else says so."""
+WAITS = "it waits for "
+"""How a holder's notice begins if a VM is held up, although no start has failed."""
 OWNER_LACKS = "it could not be restarted on its own node, because these are missing: "
 """How the owner's warning begins. Its guest may well be running, with files that are open but deleted."""
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.decision.events import Done, Failed, Silenced, VmCoreAnswered, VmStatusChanged
+from coroctl.decision.events import Done, Failed, RecoveryChanged, Silenced, VmCoreAnswered, VmStatusChanged
 from coroctl.decision.vms import actions, core, events
 from coroctl.decision.vms.facts import concerned, differs, facts_of
 from coroctl.decision.vms.inventory import EMPTY, Inventory, apply
@@ -150,6 +150,8 @@ class SimVmCore:
                 sim_node.deliver(VmCoreAnswered(to, answer))
             case actions.Silenced(node):
                 sim_node.deliver(Silenced(node))
+            case actions.KeepLease(is_needed):
+                sim_node.deliver(RecoveryChanged(is_needed))
             case actions.StepDone(number, step):
                 sim_node.deliver(Done(number, step))
             case actions.StepFailed(number, step, why):

@@ -121,7 +121,7 @@ def moves(world: World, vms: VmList, stranded: Sequence[VmView]) -> tuple[Move, 
 
 def _why_not_started(world: World, vms: VmList, vm: VmView) -> Note:
     holder = world.holder()
-    if holder is None or holder.state is None or not holder.state.role_change.has_resources:
+    if holder is None or world.template.is_witness(holder.node):
         return Note("vm-no-master")
     if not world.vms:
         return Note("placement-unknown")

@@ -109,6 +109,7 @@ SHORT = {
     "machines.not-placed/retry": (
         "no node could start {vm}",
         "see coroctl vms; repair it with vm stop, virsh and vm start"),
+    "machines.not-placed/waits": ("{vm} waits to be started", "coroctl vms shows what it waits for"),
     "machines": ("corolistener reports a problem with VMs", ""),
     "machines.down": ("{share} down: {few}", "coroctl vms shows what each one waits for"),
     "machines.paused": ("{count:count VM} paused on {node:node}, which is suspended", ""),

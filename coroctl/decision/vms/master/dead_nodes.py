@@ -1,4 +1,4 @@
-"""As master: find out which lost nodes are *clear*, that is, known to run no managed VM (D1 to D4), and fence them.
+"""As holder: find out which lost nodes are *clear*, that is, known to run no managed VM (D1 to D4), and fence them.
 
 A node that is clear loses its VMs in the same step, by one operation (M2 b): being clear is never remembered.
 What counts as a sign of life is in signs_of_life.py.
@@ -44,7 +44,7 @@ from coroctl.decision.operator_requests import Verdict
 from coroctl.decision.settings import SECOND, Fencing
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import STILL_HEARD, TAKEOVER_WAITS, Alarm, Fence, LogEvent, Silenced
-from coroctl.decision.vms.master import requests, signs_of_life
+from coroctl.decision.vms.master import lease_keeping, requests, signs_of_life, wanted_state
 from coroctl.decision.vms.master.signs_of_life import incarnation_of, last_heard_of, message_ids_of, signed_at
 from coroctl.decision.vms.state import Call, Fences
 from coroctl.decision.vms.types import BOOTING, NodeFailed, Seen, Wait, WaitsFor, Wanted
@@ -68,8 +68,8 @@ WHY_MAX = 200
 
 
 def follow(ctx: VmStepContext) -> None:
-    """As master: recover or fence every lost node that has VMs, or for which the virtual IP waits."""
-    if not replication.leads(ctx) and not (ctx.facts.is_master and ctx.facts.unreleased):
+    """Recover or fence every lost node that has VMs, or for which the virtual IP waits."""
+    if not replication.leads(ctx) and not (ctx.facts.may_lead and ctx.facts.unreleased):
         ctx.fences = Fences(watchdog=ctx.fences.watchdog)
         for what, about in sorted(ctx.alarms, key=str):
             if what in (Alarm.NOT_RECOVERED, Alarm.FENCING, Alarm.NOT_FENCED):
@@ -86,19 +86,35 @@ def follow(ctx: VmStepContext) -> None:
 
 
 def concerned(ctx: VmStepContext) -> set[NodeId]:
-    """Return the other nodes that own a VM that runs or should, and former holders that may still have the address."""
-    return set(ctx.facts.unreleased) | {
+    """Return the other nodes that are confirmed down if they are lost."""
+    return find_awaited(ctx) | find_owners(ctx)
+
+
+def find_awaited(ctx: VmStepContext) -> set[NodeId]:
+    """Return the former holders for which the virtual IP waits. For a coordinator, fencing them would gain nothing."""
+    return set(ctx.facts.unreleased) if ctx.facts.is_master else set()
+
+
+def find_owners(ctx: VmStepContext) -> set[NodeId]:
+    """Return the other nodes that own a VM that runs or should, if this node may recover VMs."""
+    return {
         vm.node
-        for vm in (ctx.inventory.vms.values() if replication.leads(ctx) else ())
+        for vm in (ctx.inventory.vms.values() if may_recover(ctx) else ())
         if vm.node not in (NOBODY, ctx.instance.node)
         and (vm.wanted is Wanted.RUNNING or vm.is_stopping or vm.seen is not Seen.OFF)
     }
 
 
+def may_recover(ctx: VmStepContext) -> bool:
+    """Return True if this node leads, and some host is in service. Otherwise a fence would only end paused guests."""
+    others = (fact for node, fact in replication.heard(ctx).items() if not ctx.facts.is_witness(node))
+    return replication.leads(ctx) and (not ctx.facts.out_of_service or any(not fact.suspended for fact in others))
+
+
 def note_cleaning(ctx: VmStepContext) -> None:
     """Note when each awaited former holder was first found alive. A restart of its daemon gains it no more time."""
     found = {}
-    for node in ctx.facts.unreleased:
+    for node in find_awaited(ctx):
         fact, signs = ctx.facts.nodes.get(node), ctx.fences.signs_of_life.get(node)
         alive = (fact is not None and fact.heard_at > ctx.fences.since) or (signs is not None and signs.born)
         if alive or node in ctx.fences.cleaning_since:
@@ -124,7 +140,7 @@ def is_lost(ctx: VmStepContext, node: NodeId) -> bool:
     cleaning_since = ctx.fences.cleaning_since.get(node)
     if cleaning_since is not None and ctx.is_due(cleaning_since + max(CLEAN_US, 2 * ctx.facts.service_stop_us)):
         return True
-    if listed and node not in ctx.facts.unreleased:
+    if listed and node not in find_awaited(ctx):
         return False
     fact, signs = ctx.facts.nodes.get(node), ctx.fences.signs_of_life.get(node)
     silent_at = max(fact.heard_at if fact is not None else 0, ctx.fences.since) + ctx.facts.promise_us
@@ -186,6 +202,7 @@ def failed(ctx: VmStepContext, node: NodeId, cause: str, why: str, actor: str = 
         after_s = 0  # not known
         took = f"missing since before quorum returned, {(ctx.now - ctx.facts.quorum_since) / SECOND:.0f} s ago"
     if replication.leads(ctx):
+        wanted_state.keep_deleted_off(ctx, node)
         replication.make(ctx, NodeFailed(node, incarnation_of(ctx, node), why), actor)
     if node in ctx.facts.unreleased:
         ctx.facts = ctx.facts._replace(unreleased=ctx.facts.unreleased - {node})
@@ -261,7 +278,7 @@ def fenced(ctx: VmStepContext, event: Fenced) -> None:
     A call that a former holder began, or that was for a node that is back, proves nothing.
     """
     node = next((one for one, call in ctx.fences.calls.items() if call.number == event.number), NOBODY)
-    if node == NOBODY or not ctx.facts.is_master:
+    if node == NOBODY or not ctx.facts.may_lead:
         return
     call = ctx.fences.calls[node]
     signs_of_life.update(ctx)
@@ -280,6 +297,7 @@ def fenced(ctx: VmStepContext, event: Fenced) -> None:
     back_off = min(RETRY_US << min(call.failures, 10), RETRY_MAX_US)
     after = Call(0, call.begun, call.failures + 1, ctx.now + back_off, why)
     ctx.fences = ctx.fences._replace(calls={**ctx.fences.calls, node: after})
+    lease_keeping.note_failed_agent(ctx)
     ctx.log(LogEvent.FENCING_FAILED, node=node, detail=why)
     ctx.alarm(Alarm.NOT_FENCED if event.on or event.off else Alarm.FENCING, str(node), why)
 

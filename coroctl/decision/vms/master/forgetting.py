@@ -13,10 +13,10 @@ from coroctl.decision.operator_requests import Verdict
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import KeepDefinition, LogEvent
-from coroctl.decision.vms.master import requests, wanted_state
-from coroctl.decision.vms.node.identity import UNDEFINED
+from coroctl.decision.vms.master import adoption, requests, wanted_state
+from coroctl.decision.vms.node.undefined_vms import has_had, is_said_undefined
 from coroctl.decision.vms.state import Forgetting
-from coroctl.decision.vms.types import NOT_DEFINED, NOTHING, Forgotten, Notice, Seen, Stop, Wanted
+from coroctl.decision.vms.types import NOT_DEFINED, NOTHING, Forgotten, Seen, Stop, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.events import DefinitionKept, VmRequest
@@ -31,11 +31,12 @@ def is_defined_on_owner(vm: ManagedVm) -> bool:
     """Return True if the owner has reported on the VM, which it does only once its libvirt has it."""
     if vm.is_stopping and vm.seen is Seen.OFF:
         return False  # That state may be from an earlier period of ownership: the next report ends the stop.
-    return vm.node != NOBODY and vm.seen_on == vm.node and vm.seen not in (Seen.FAILED, Seen.LEFT)
+    return vm.node != NOBODY and has_had(vm.node, vm)
 
 
-def begin(ctx: VmStepContext, request: VmRequest) -> None:
-    ctx.master = ctx.master._replace(forgetting=(*ctx.master.forgetting, Forgetting(request, ctx.now)))
+def begin(ctx: VmStepContext, request: VmRequest, successor: ManagedVm | None = None) -> None:
+    forgetting = Forgetting(request, ctx.now, successor=successor)
+    ctx.master = ctx.master._replace(forgetting=(*ctx.master.forgetting, forgetting))
     follow(ctx)
 
 
@@ -62,6 +63,9 @@ def next_step(ctx: VmStepContext, forgetting: Forgetting) -> Forgetting | None:
         number = ctx.number()
         ctx.do(KeepDefinition(number, vm))
         return forgetting._replace(writing=number, xml=vm.xml)
+    elif forgetting.successor is not None:
+        remark = f"the former definition is saved in {forgetting.path} on node {ctx.instance.node}"
+        adoption.replace_vm(ctx, forgetting.request, vm, forgetting.successor, remark)
     elif may_yet_be_defined(ctx, vm) and not ctx.is_due(forgetting.since + HAND_BACK_US):
         return hand_back(ctx, forgetting, vm)
     else:
@@ -85,7 +89,7 @@ def hand_back(ctx: VmStepContext, forgetting: Forgetting, vm: ManagedVm) -> Forg
 def finish(ctx: VmStepContext, forgetting: Forgetting, vm: ManagedVm) -> None:
     remark = f"its definition is saved in {forgetting.path} on node {ctx.instance.node}"
     owner = requests.vm_status_of(ctx, vm.node)
-    if not is_defined_on_owner(vm) or (owner is not None and Notice(vm.name, UNDEFINED) in owner.notices):
+    if not is_defined_on_owner(vm) or is_said_undefined(owner, vm):
         remark = f"{NOT_DEFINED}; {remark}"
     elif forgetting.has_stopped:
         remark = f"it is defined on node {vm.node}, and off; {remark}"

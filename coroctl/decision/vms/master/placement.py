@@ -15,7 +15,7 @@ from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import LogEvent
 from coroctl.decision.vms.hosts import Offer, best_host, lacks
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE
-from coroctl.decision.vms.master import requests, retries
+from coroctl.decision.vms.master import acknowledgement, requests, retries
 from coroctl.decision.vms.types import RECOVERY, MoveRequested, Seen, Wanted
 
 if TYPE_CHECKING:
@@ -44,12 +44,13 @@ class Host:
         self.stopped_mib = 0
         """What the node's stopped VMs will need. It only counts for further stopped VMs, so that they are spread."""
 
-    def take(self, vm: ManagedVm) -> None:
+    def take(self, vm: ManagedVm, *, is_starting: bool = True) -> None:
         """Reserve memory for a VM that is to start on this node, since the node does not report it as used yet."""
         if vm.wanted is Wanted.OFF:
             self.stopped_mib += vm.memory_mib
-        else:
-            self.free_mib -= vm.memory_mib
+            return
+        self.free_mib -= vm.memory_mib
+        if is_starting:
             self.starting += 1
 
     def offer(self, vm: ManagedVm) -> Offer:
@@ -106,22 +107,25 @@ def hosts_of(ctx: VmStepContext) -> dict[NodeId, Host]:
     hosts = {node: host for node in sorted(nodes) if (host := host_of(ctx, node)) is not None}
     for vm in ctx.inventory.vms.values():
         host = hosts.get(vm.node)
-        there = vm.seen is Seen.LEFT or (vm.seen, vm.seen_on) == (Seen.RUNNING, vm.node)
-        if host is not None and not there:
-            host.take(vm)
+        is_reported = vm.seen_on == vm.node and vm.seen is not Seen.FAILED
+        has_process = vm.seen is Seen.LEFT or (is_reported and vm.seen in (Seen.RUNNING, Seen.PAUSED))
+        # A VM that its owner has reported as off may stay off for days, as after `virsh undefine`.
+        if host is not None and not has_process:
+            host.take(vm, is_starting=not is_reported)
     return hosts
 
 
 def host_of(ctx: VmStepContext, node: NodeId) -> Host | None:
     """Return the node if it may be given VMs, else None.
 
-    It must be joined and heard, obey this epoch, have a hypervisor, and not be suspended, stopping or in maintenance.
+    It must be joined and heard, obey and store this epoch, have a hypervisor, and not be suspended, stopping or in
+    maintenance.
     """
     vm_status = requests.vm_status_of(ctx, node)
     fact = ctx.facts.nodes.get(node)
     if vm_status is None or vm_status.free_mib < 0 or vm_status.obeys.epoch != ctx.master.opened or vm_status.leaving:
         return None
-    if ctx.facts.is_closed(node):
+    if ctx.facts.is_closed(node) or acknowledgement.is_left_behind(ctx, node):
         return None
     if node == ctx.instance.node:
         return None if ctx.facts.suspended or ctx.facts.stopping else Host(node, vm_status)

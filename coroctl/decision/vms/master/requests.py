@@ -13,32 +13,28 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import ChangeKind, Verdict
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
-from coroctl.decision.vms.actions import Alarm, Answer, LogEvent, ReadDomain, StepDone, StepFailed
-from coroctl.decision.vms.master import dead_nodes, forgetting, other_copies, wanted_state
-from coroctl.decision.vms.node import identity, live_migration, local_vms, reports, watchdog
+from coroctl.decision.vms.actions import Answer, LogEvent, StepDone, StepFailed
+from coroctl.decision.vms.master import acknowledgement, adoption, dead_nodes, forgetting, wanted_state
+from coroctl.decision.vms.master.acknowledgement import PATIENCE_US
+from coroctl.decision.vms.node import identity, live_migration, local_vms, reports, undefined_vms, watchdog
 from coroctl.decision.vms.state import Inquiry, Waiting
 from coroctl.decision.vms.types import (
     EMPTY,
     NOTHING,
     REPORTS_MAX,
-    Adopted,
     Granted,
     ManagedVm,
     MoveRequested,
     Position,
     Seen,
-    Stop,
     VmStatus,
-    Wanted,
 )
 
 if TYPE_CHECKING:
-    from coroctl.decision.vms.events import DomainRead, VmRequest
+    from coroctl.decision.vms.events import VmRequest
     from coroctl.decision.vms.state import VmStepContext
     from coroctl.model import NodeId
 
-PATIENCE_US = 5 * SECOND
-"""I4: if a replica is heard and does not follow within this time, the answer is unknown."""
 STEP_US = 30 * SECOND
 """A promotion does not wait longer for its inventory."""
 PAUSE_US = 10 * SECOND
@@ -65,7 +61,7 @@ def requested(ctx: VmStepContext, request: VmRequest) -> None:
     if known is not None:
         ctx.do(Answer(request.origin, known))
         return
-    if not ctx.facts.is_master:
+    if not ctx.facts.may_lead:
         refuse(ctx, request, "there is no master")
     elif master.opened or (request.verb is ChangeKind.CONFIRM_DEAD and request.node in ctx.facts.unreleased):
         begin(ctx, request)
@@ -91,7 +87,7 @@ def begin(ctx: VmStepContext, request: VmRequest) -> None:
     if request.verb is ChangeKind.CONFIRM_DEAD:
         dead_nodes.confirm(ctx, request)
     elif request.verb is ChangeKind.VM_ADOPT:
-        adopt(ctx, request, known)
+        adoption.begin_adoption(ctx, request, known)
     elif request.is_for_all and request.verb is ChangeKind.VM_STOP:
         wanted_state.stop_all(ctx, request)
     elif request.is_for_all:
@@ -124,6 +120,9 @@ def inquire(ctx: VmStepContext, request: VmRequest) -> int:
 
 def move(ctx: VmStepContext, request: VmRequest, vm: ManagedVm) -> None:
     """Ask the VM's owner to give it up for the target; a VM without an owner is then granted to the target."""
+    if cancels_move(vm, request.node):
+        wait(ctx, request, replication.make(ctx, MoveRequested(vm.name, NOBODY), request.actor))
+        return
     why = CLOSED if ctx.facts.is_closed(request.node) else unfit(ctx, request.node, vm)
     why = why or immovable(vm, vm_status_of(ctx, vm.node), may_be_cold=request.cold or not ctx.facts.migrates)
     if why:
@@ -133,10 +132,17 @@ def move(ctx: VmStepContext, request: VmRequest, vm: ManagedVm) -> None:
         wait(ctx, request, replication.make(ctx, MoveRequested(vm.name, request.node, live), request.actor))
 
 
+def cancels_move(vm: ManagedVm, node: NodeId) -> bool:
+    """Return True if a move to that node, the VM's own, withdraws a cold move. A live one always ends by itself."""
+    return vm.node == node and vm.to != NOBODY and vm.live == NOTHING
+
+
 def immovable(vm: ManagedVm, owner_status: VmStatus | None, *, may_be_cold: bool) -> str:
     """Return why the VM cannot leave its owner now, whatever the target; empty if it can."""
     if owner_status is not None and has_alias(owner_status, vm):
         return "it has another name in libvirt, so its definition would not move with it"
+    if undefined_vms.reported_code(owner_status, vm) == undefined_vms.REPLACED_CODE:
+        return "it was replaced by a VM with the same name; first adopt that one"
     if live_migration.is_in_doubt(vm) and not may_be_cold:
         return "its node has not reported whether it runs; try again, or use --cold to stop and start it"
     return ""
@@ -151,7 +157,10 @@ def unfit(ctx: VmStepContext, node: NodeId, vm: ManagedVm) -> str:
     """Return why a node cannot be given a VM; empty if it can."""
     fact = ctx.facts.nodes.get(node)
     suspended = ctx.facts.suspended if node == ctx.instance.node else fact is not None and fact.suspended
-    return misfit(vm, node, vm_status_of(ctx, node), ctx.master.opened, suspended=suspended)
+    if why := misfit(vm, node, vm_status_of(ctx, node), ctx.master.opened, suspended=suspended):
+        return why
+    is_late = acknowledgement.is_left_behind(ctx, node) and not has_arrived(vm, node)
+    return "that node has not stored the VM inventory; its disk may be full" if is_late else ""
 
 
 def has_arrived(vm: ManagedVm, node: NodeId) -> bool:
@@ -161,16 +170,19 @@ def has_arrived(vm: ManagedVm, node: NodeId) -> bool:
 
 def misfit(vm: ManagedVm, node: NodeId, vm_status: VmStatus | None, epoch: int, *, suspended: bool) -> str:
     """Return why a node with that VM status cannot be given a VM; empty if it can. `epoch`: the epoch in force."""
-    if vm.node == node:
-        return "it is already on that node"
     if live_migration.under_way(vm):
         return f"a live migration takes it to node {vm.to}"
+    if vm.node == node:
+        return "it is already on that node"
     if vm_status is None:
         return "that node is unreachable from the master"
     if vm_status.free_mib < 0:
         return "that node has no hypervisor"
     if suspended:
         return "that node is suspended"
+    # The VM would go down with that node, and a clean shutdown is not recovered.
+    if vm_status.leaving:
+        return "that node is shutting down"
     if has_alias(vm_status, vm):
         return "that node has its UUID under another name"
     # The copy has its memory already. It must not be lost because another VM is still arriving there (M6 d).
@@ -194,65 +206,6 @@ def vm_status_of(ctx: VmStepContext, node: NodeId) -> VmStatus | None:
     return fact.vm_status if fact is not None and fact.heard else None
 
 
-def adopt(ctx: VmStepContext, request: VmRequest, known: ManagedVm | None) -> None:
-    """Ask the node that has the VM for its definition, and the other nodes whether they have a process of it."""
-    if known is not None and known.node not in (request.node, NOBODY):
-        refuse(ctx, request, f"a VM of that name is managed, and node {known.node} has it")
-    elif vm_status_of(ctx, request.node) is None:
-        refuse(ctx, request, "that node is unreachable from the master")
-    else:
-        others = other_copies.nodes_to_ask(ctx.facts, ctx.instance.node, request.node)
-        ctx.do(ReadDomain(inquire(ctx, request), request.node, request.name, others))
-
-
-def read(ctx: VmStepContext, event: DomainRead) -> None:
-    """Adopt the VM whose definition has been read, in the state that it is in."""
-    found = taken(ctx, event.number)
-    if found is None:
-        return
-    request, domain = found.request, event.domain
-    known = ctx.inventory.vms.get(request.name)
-    if not replication.leads(ctx):
-        refuse(ctx, request, "the master has changed")
-    elif known is not None and (known.uuid != domain.uuid or known.node != request.node):
-        refuse(ctx, request, "a different VM of that name is already managed")
-    elif why := why_not_adopt(ctx, request.node, known, event):
-        refuse(ctx, request, why)
-    else:
-        vm = adopted(known, request.node, event)
-        wait(ctx, request, replication.make(ctx, Adopted(vm), request.actor))
-        ctx.log(LogEvent.ADOPTED, request.name, request.node)
-
-
-def adopted(known: ManagedVm | None, node: NodeId, found: DomainRead) -> ManagedVm:
-    """Return the inventory's row for a VM that has been read. A repeated adoption withdraws no stop request."""
-    domain = found.domain
-    vm = known or ManagedVm(domain.name, domain.uuid, found.xml, node, Wanted.OFF, domain.seen, node)
-    vm = vm._replace(xml=found.xml, memory_mib=found.memory_mib)
-    if vm.is_stopping:
-        return vm
-    if domain.seen is not Seen.OFF:
-        return vm._replace(wanted=Wanted.RUNNING, stop=Stop.NONE)
-    # A VM that was wanted running does not become dormant again.
-    return vm._replace(wanted=Wanted.OFF, stop=Stop.DONE) if vm.wanted is Wanted.RUNNING else vm
-
-
-def why_not_adopt(ctx: VmStepContext, node: NodeId, known: ManagedVm | None, found: DomainRead) -> str:
-    """M9 (a): return why an adoption on that node could cost a guest on another one; empty if it could not."""
-    if former_name := other_copies.other_name(ctx.inventory, found.domain):
-        return f"its UUID is already managed as {former_name}; forget that first"
-    if not other_copies.are_at_risk(known) or not ctx.instance.mutation_flags.adoption_asks_other_nodes:
-        return ""
-    return other_copies.objection(other_copies.from_answers(ctx.facts, node, found))
-
-
-def read_failed(ctx: VmStepContext, number: int, why: str) -> None:
-    """Refuse an adoption: the VM is not there, or its node did not answer."""
-    found = taken(ctx, number)
-    if found is not None:
-        refuse(ctx, found.request, why)
-
-
 def taken(ctx: VmStepContext, number: int) -> Inquiry | None:
     """Remove and return the request whose inquiry has that number; None if there is none."""
     reading = ctx.master.reading
@@ -272,14 +225,13 @@ def follow_up(ctx: VmStepContext) -> None:
     else:
         drop_unopened(ctx)
     answer_waiting(ctx)
-    note_behind(ctx)
 
 
 def drop_unopened(ctx: VmStepContext) -> None:
     """Refuse requests if the epoch was not opened in time, or this node is no longer master. Nothing was changed."""
     kept = []
     for request, since in ctx.master.unopened:
-        if ctx.facts.is_master and ctx.now < since + PATIENCE_US:
+        if ctx.facts.may_lead and ctx.now < since + PATIENCE_US:
             ctx.wake_at(since + PATIENCE_US)
             kept.append((request, since))
         else:
@@ -293,12 +245,12 @@ def answer_waiting(ctx: VmStepContext) -> None:
     kept = []
     for waiting in ctx.master.waiting:
         if not replication.leads(ctx):
-            end_unknown(ctx, waiting, "the master's lease ended before every replica had stored it")
+            end_unknown(ctx, waiting, "the master's lease ended before enough replicas had stored it")
         elif ctx.replica.acknowledged >= waiting.position:
             end(ctx, waiting.request, Verdict.OK, waiting.remark)
         elif ctx.now >= waiting.since + PATIENCE_US:
-            nodes = ", ".join(map(str, replication.behind(ctx, waiting.position))) or "none is reachable"
-            end_unknown(ctx, waiting, f"not stored yet by the replicas of all nodes: {nodes}")
+            nodes = ", ".join(map(str, acknowledgement.find_behind(ctx, waiting.position))) or "none is reachable"
+            end_unknown(ctx, waiting, f"too few replicas have stored it; these have not: {nodes}")
         else:
             ctx.wake_at(waiting.since + PATIENCE_US)
             kept.append(waiting)
@@ -308,25 +260,6 @@ def answer_waiting(ctx: VmStepContext) -> None:
 
 def end_unknown(ctx: VmStepContext, waiting: Waiting, why: str) -> None:
     end(ctx, waiting.request, Verdict.UNKNOWN, f"{why}; {waiting.remark}" if waiting.remark else why)
-
-
-def note_behind(ctx: VmStepContext) -> None:
-    """Raise an alarm for each replica that has not followed in time; end it when the replica follows."""
-    late = set()
-    if replication.leads(ctx) and ctx.replica.acknowledged < ctx.inventory.position:
-        since = ctx.master.unsettled_since or ctx.now
-        ctx.master = ctx.master._replace(unsettled_since=since)
-        if ctx.now >= since + PATIENCE_US:
-            late = {str(node) for node in replication.behind(ctx, ctx.inventory.position)}
-        else:
-            ctx.wake_at(since + PATIENCE_US)
-    elif ctx.master.unsettled_since:
-        ctx.master = ctx.master._replace(unsettled_since=0)
-    for what, about in sorted(ctx.alarms, key=str):
-        if what is Alarm.BEHIND and about not in late:
-            ctx.over(what, about)
-    for node in sorted(late):
-        ctx.alarm(Alarm.BEHIND, node)
 
 
 def grant(ctx: VmStepContext, vm: ManagedVm, node: NodeId, why: str) -> None:

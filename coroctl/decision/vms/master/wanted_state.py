@@ -12,12 +12,14 @@ from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import FindCopies, LogEvent
 from coroctl.decision.vms.master import other_copies, requests, retries
 from coroctl.decision.vms.node.dormant import is_dormant
+from coroctl.decision.vms.node.undefined_vms import reported_code
 from coroctl.decision.vms.types import Adopted, Domain, Seen, Stop, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.events import CopiesFound, VmRequest
     from coroctl.decision.vms.state import VmStepContext
     from coroctl.decision.vms.types import ManagedVm
+    from coroctl.model import NodeId
 
 DONE = {Stop.REQUESTED: Stop.DONE, Stop.REQUESTED_WITH_ALL: Stop.DONE_WITH_ALL}
 
@@ -81,10 +83,10 @@ def copies_found(ctx: VmStepContext, event: CopiesFound) -> None:
         requests.wait(ctx, request, ctx.inventory.position)
 
 
-def want_off(ctx: VmStepContext, vm: ManagedVm, stop: Stop, actor: str) -> None:
+def want_off(ctx: VmStepContext, vm: ManagedVm, stop: Stop, actor: str = "", why: str = "") -> None:
     """Store a stop request. That ends the VM's retries."""
     replication.make(ctx, Adopted(vm._replace(wanted=Wanted.OFF, stop=stop, tried=(), stayed="")), actor)
-    ctx.log(LogEvent.WANTED_OFF, vm.name, vm.node)
+    ctx.log(LogEvent.WANTED_OFF, vm.name, vm.node, why)
     retries.end(ctx, vm.name)
 
 
@@ -93,6 +95,16 @@ def want_running(ctx: VmStepContext, vm: ManagedVm, actor: str = "", why: str = 
     replication.make(ctx, Adopted(vm._replace(wanted=Wanted.RUNNING, stop=Stop.NONE, tried=(), stayed="")), actor)
     ctx.log(LogEvent.WANTED_RUNNING, vm.name, vm.node, why)
     retries.end(ctx, vm.name)
+
+
+def keep_deleted_off(ctx: VmStepContext, node: NodeId) -> None:
+    """M12 (e): stop the VMs that a failed node last reported as deleted. A rebuilt VM may be using their disks."""
+    fact = ctx.facts.nodes.get(node)
+    if fact is None or not ctx.instance.mutation_flags.deleted_is_not_recovered:
+        return
+    for vm in ctx.inventory.owned(node):
+        if vm.wanted is Wanted.RUNNING and reported_code(fact.vm_status, vm):
+            want_off(ctx, vm, Stop.DONE, why="it had been undefined with virsh, and is not recovered")
 
 
 def renew_stop(ctx: VmStepContext, vm: ManagedVm) -> None:

@@ -24,8 +24,6 @@ def differs(ctx: VmStepContext, vm: ManagedVm) -> bool:
     domain = (ctx.local.domains or {}).get(vm.name)
     if domain is None or domain.uuid != vm.uuid or vm.seen_on != ctx.instance.node:
         return False
-    if vm.name in ctx.local.undefined:
-        return False  # M12: what libvirt shows of a transient VM is no definition that an operator has chosen.
     return domain.definition not in ("", vm.xml) and ctx.instance.mutation_flags.definition_follows
 
 

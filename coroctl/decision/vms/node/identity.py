@@ -1,6 +1,6 @@
 """Which of the hypervisor's VMs is a managed one (M12): the one with its UUID, whatever virsh has done to it.
 
-This module notices renames and removed definitions. `local_vms` gives the commands.
+This module notices renames, and `undefined_vms` removed definitions. `local_vms` gives the commands.
 """
 
 from __future__ import annotations
@@ -8,7 +8,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.vms import replication
-from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.node import remembered
 from coroctl.decision.vms.types import REPORTS_MAX, UNKNOWN_COUNT, Alias, Notice, Seen
 
@@ -23,15 +22,11 @@ SILENT_RIVAL = (
     "it is not started, because a node that is now unreachable was running its UUID under another name; only if that"
     " copy has stopped, start it with virsh"
 )
-UNDEFINED = (
-    "it was undefined with virsh, and is not restarted here; to delete it, run coroctl vm forget; to define it again"
-    " and run it, coroctl vm start"
-)
 
 
 def domain_of(ctx: VmStepContext, vm: ManagedVm) -> Domain | None:
     """Return the VM as the hypervisor shows it, under any name; None if it does not show it."""
-    return _find(ctx.local.domains or {}, vm)
+    return find_domain(ctx.local.domains or {}, vm)
 
 
 def known_as(ctx: VmStepContext, name: str) -> Domain | None:
@@ -39,7 +34,8 @@ def known_as(ctx: VmStepContext, name: str) -> Domain | None:
     return ctx.local.renamed.get(name) or (ctx.local.domains or {}).get(name)
 
 
-def _find(domains: Mapping[str, Domain], vm: ManagedVm) -> Domain | None:
+def find_domain(domains: Mapping[str, Domain], vm: ManagedVm) -> Domain | None:
+    """Return the one of these domains that has the VM's UUID; None if there is none."""
     named = domains.get(vm.name)
     if named is not None and named.uuid == vm.uuid:
         return named
@@ -96,42 +92,9 @@ def runs_elsewhere(ctx: VmStepContext, vm: ManagedVm) -> bool:
     return vm.name in ctx.local.rivals and ctx.instance.mutation_flags.alias_is_not_started
 
 
-# Removed definitions
-
-
-def note_undefined(ctx: VmStepContext, former: Mapping[str, Domain]) -> None:
-    """Record each own VM that had a definition among the `former` domains, and has lost it to somebody else."""
-    undefined = {}
-    for vm in ctx.inventory.owned(ctx.instance.node):
-        if _is_defined(domain_of(ctx, vm)):
-            continue
-        if vm.name in ctx.local.undefined:
-            undefined[vm.name] = ctx.local.undefined[vm.name]
-        elif _is_defined(_find(former, vm)) and not _may_be_removed_here(ctx, vm):
-            undefined[vm.name] = vm.grant
-    if undefined != ctx.local.undefined:
-        ctx.local = ctx.local._replace(undefined=undefined)
-
-
-def _is_defined(domain: Domain | None) -> bool:
-    return domain is not None and not domain.transient
-
-
-def _may_be_removed_here(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    """Return True if corolistener may have removed the definition itself, as a leftover (M7 c)."""
-    _, command = ctx.local.commands.get(vm.name, (0, None))
-    return vm.seen_on != ctx.instance.node or command in (VmCommand.DESTROY, VmCommand.UNDEFINE)
-
-
-def stays_undefined(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    """Return True if an operator may be deleting the VM. Any request that renews the grant has it defined again."""
-    return ctx.local.undefined.get(vm.name) == vm.grant
-
-
 def notices(local: LocalVms) -> list[Notice]:
     renamed = [Notice(name, _renamed_text(domain)) for name, domain in sorted(local.renamed.items())]
-    undefined = [Notice(name, UNDEFINED) for name in sorted(local.undefined)]
-    return [*renamed, *undefined, *(Notice(name, SILENT_RIVAL) for name in local.silent_rivals)]
+    return [*renamed, *(Notice(name, SILENT_RIVAL) for name in local.silent_rivals)]
 
 
 def _renamed_text(domain: Domain) -> str:

@@ -131,7 +131,7 @@ def is_leftover(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> boo
         return False
     if domain.seen is Seen.PAUSED and not domain.arriving and dormant.is_protected(ctx, vm):
         return False  # M9 (b): it may be the only copy. It stays paused, like one that an operator has paused.
-    is_defined_for_this_grant = domain.seen is Seen.OFF and ctx.local.defined.get(vm.name) == vm.grant
+    is_defined_for_this_grant = ctx.local.defined.get(vm.name) == vm.grant
     return vm.seen_on != ctx.instance.node and not is_defined_for_this_grant
 
 

@@ -2,7 +2,7 @@
 
 `live_migration` has the rules for VMs that are moved live (M6), `strays` for those that virsh has moved (M8), and
 `dormant` for those whose processes are never destroyed (M9). `foreign_vms` finds those that this node does not own,
-and `identity` those that were renamed or undefined (M12).
+`identity` those that were renamed, and `undefined_vms` those that were undefined or replaced (M12).
 
 Why a later incarnation of this node, which does not remember that a VM was given up, does not start it again: it starts
 nothing before it has caught up with a holder that has heard of it (replication.told_by_leader). What the holder has
@@ -17,7 +17,7 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm, Command, LogEvent, VmCommand
-from coroctl.decision.vms.node import definitions, dormant, foreign_vms, identity, live_migration, strays
+from coroctl.decision.vms.node import definitions, dormant, foreign_vms, identity, live_migration, strays, undefined_vms
 from coroctl.decision.vms.node.identity import domain_of
 from coroctl.decision.vms.node.remembered import forget_paused, store_remembered
 from coroctl.decision.vms.state import Released
@@ -67,6 +67,7 @@ def act(ctx: VmStepContext) -> None:
     forget_former_vms(ctx)
     identity.note_renamed(ctx)
     identity.note_rivals(ctx)
+    undefined_vms.review_notes(ctx)
     if ctx.local.domains is not None:
         if ctx.facts.suspended:
             pause_all(ctx)
@@ -225,16 +226,27 @@ def start_or_resume(ctx: VmStepContext, vm: ManagedVm) -> None:
         forget_paused(ctx, vm.name)
     if vm.name in ctx.local.given_up:
         return
-    if vm.to not in (NOBODY, ctx.instance.node) and vm.live == NOTHING:
+    if undefined_vms.deletion_code(ctx, vm) == undefined_vms.REPLACED_CODE:
+        # M12 (d): the next owner would start it beside its replacement, which may have the same disks.
+        keep_running(ctx, vm, domain)
+    elif vm.to not in (NOBODY, ctx.instance.node) and vm.live == NOTHING:
         if vm.name in ctx.local.remembered.paused:
             keep_running(ctx, vm, domain)  # A paused guest cannot shut down, and would be powered off.
-        # M7: a VM that runs is not stopped for a move that would lose its definition.
-        elif seen is Seen.OFF or not definitions.differs(ctx, vm):
+        elif seen is Seen.OFF or may_stop_for_move(ctx, vm):
             stop_and_release(ctx, vm, seen)
     elif live_migration.departs(ctx, vm) or live_migration.has_left(vm, domain):
         migrate_away(ctx, vm, domain)
     else:
         keep_running(ctx, vm, domain)
+
+
+def may_stop_for_move(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if a guest may be shut down for a cold move."""
+    # I4: while the request is not acknowledged, the next grant would not be either, and the guest would stay down.
+    # The row does not have the request's position, which is at most the newest one.
+    is_acknowledged = ctx.replica.acknowledged >= ctx.inventory.position
+    # M7 (b): the move would lose a definition that the inventory lacks.
+    return is_acknowledged and not definitions.differs(ctx, vm)
 
 
 def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> None:
@@ -267,7 +279,7 @@ def has_stopped(ctx: VmStepContext, vm: ManagedVm) -> bool:
 
 def needs_definition(ctx: VmStepContext, vm: ManagedVm) -> bool:
     """Return True if the VM is to be defined here, and no start will do that."""
-    if identity.stays_undefined(ctx, vm):
+    if undefined_vms.stays_undefined(ctx, vm):
         return False
     if domain_of(ctx, vm) is None:
         return vm.wanted is Wanted.OFF
@@ -275,7 +287,7 @@ def needs_definition(ctx: VmStepContext, vm: ManagedVm) -> bool:
 
 
 def may_start(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    if ctx.instance.leaving or identity.stays_undefined(ctx, vm):
+    if ctx.instance.leaving or undefined_vms.stays_undefined(ctx, vm):
         return False
     # P2: in both cases, a copy may be running of which the inventory knows nothing.
     return not strays.may_run_elsewhere(ctx, vm) and not identity.runs_elsewhere(ctx, vm)
@@ -335,12 +347,8 @@ def forget_given_up(ctx: VmStepContext) -> None:
 def forget_former_vms(ctx: VmStepContext) -> None:
     """Drop the notes about stops and definitions of VMs that this node no longer owns."""
     local = ctx.local
-    if local.stopped or local.defined or local.undefined:
-        ctx.local = local._replace(
-            stopped=still_owned(ctx, local.stopped),
-            defined=still_owned(ctx, local.defined),
-            undefined=still_owned(ctx, local.undefined),
-        )
+    if local.stopped or local.defined:
+        ctx.local = local._replace(stopped=still_owned(ctx, local.stopped), defined=still_owned(ctx, local.defined))
 
 
 def still_owned(ctx: VmStepContext, grants: dict[str, Position]) -> dict[str, Position]:
@@ -365,7 +373,7 @@ def shown(ctx: VmStepContext, domains: tuple[Domain, ...], free_mib: int) -> Non
     """Record all VMs that the hypervisor has, and its free memory."""
     former = ctx.local.domains or {}
     ctx.local = ctx.local._replace(domains={domain.name: domain for domain in domains}, free_mib=free_mib)
-    identity.note_undefined(ctx, former)
+    undefined_vms.note_removals(ctx, former)
 
 
 def gone(ctx: VmStepContext) -> None:
@@ -386,6 +394,7 @@ def ended(ctx: VmStepContext, number: int, why: str | None, detail: str = "") ->
         ctx.log(ENDED[command], found, detail=detail)
         ctx.over(Alarm.COMMAND, found)
         if command is VmCommand.START:
+            defined(ctx, found)
             started(ctx, found)
         elif command is VmCommand.DEFINE:
             defined(ctx, found)
@@ -410,7 +419,7 @@ def failed(ctx: VmStepContext, name: str, command: VmCommand, why: str) -> None:
         if is_off(ctx, vm):
             give_up(ctx, vm, Seen.FAILED, why)
             allow_again(ctx, name)  # the master decides when
-    elif vm is not None and identity.stays_undefined(ctx, vm) and command is VmCommand.START:
+    elif vm is not None and undefined_vms.stays_undefined(ctx, vm) and command is VmCommand.START:
         allow_again(ctx, name)  # its notice says why, and how to go on
     elif command is VmCommand.MIGRATE:
         allow_again(ctx, name)  # the next request for a migration is a new one
@@ -422,7 +431,7 @@ def failed(ctx: VmStepContext, name: str, command: VmCommand, why: str) -> None:
 def is_for_the_next_node(ctx: VmStepContext, vm: ManagedVm, command: VmCommand) -> bool:
     """Return True if another node is to try what has failed here."""
     # M12: the other node would undo what an operator has just done with virsh.
-    is_changed_by_hand = vm.name in ctx.local.renamed or identity.stays_undefined(ctx, vm)
+    is_changed_by_hand = vm.name in ctx.local.renamed or undefined_vms.stays_undefined(ctx, vm)
     return command in (VmCommand.START, VmCommand.DEFINE) and vm.node == ctx.instance.node and not is_changed_by_hand
 
 

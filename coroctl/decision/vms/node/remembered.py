@@ -1,25 +1,48 @@
-"""The names that a node keeps on its disk: the VMs that it owns, and those that it has paused (M4)."""
+"""What a node keeps on its disk about VMs: which it owns, has paused (M4), or has found renamed or undefined (M12).
+
+`RememberedVms.managed` holds three kinds of entries: NAME, NAME/UUID for a renamed VM, and /NAME/UUID/EPOCH/SEQ/DIGEST
+for an undefined one. libvirt allows no slash in a name, so a release that does not know a kind ignores it.
+"""
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import RememberedVms, StoreRememberedVms
+from coroctl.decision.vms.state import UndefinedVm
+from coroctl.decision.vms.types import Position
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from coroctl.decision.vms.state import VmStepContext
 
 STORE_AGAIN_US = SECOND
+UNDEFINED_ENTRY = re.compile(r"/(?P<name>[^/]+)/(?P<uuid>[^/]+)/(?P<epoch>\d+)/(?P<seq>\d+)/(?P<digest>\d+)")
 
 
 def uuids(remembered: RememberedVms) -> dict[str, str]:
-    """M12: return the UUIDs of the renamed VMs, which a node without an inventory could not find otherwise.
+    """M12: return the UUIDs of the renamed VMs, which a node without an inventory could not find otherwise."""
+    return dict(entry.split("/") for entry in remembered.managed if entry.count("/") == 1)
 
-    They are among the managed names, as NAME/UUID. libvirt allows no slash in a name, so earlier releases ignore them.
-    """
-    return dict(entry.split("/", 1) for entry in remembered.managed if "/" in entry)
+
+def read_undefined(remembered: RememberedVms) -> dict[str, UndefinedVm]:
+    """M12 (c): return the stored notes about undefined VMs, by name."""
+    matches = filter(None, map(UNDEFINED_ENTRY.fullmatch, remembered.managed))
+    return {match["name"]: _make_note(match) for match in matches}
+
+
+def _make_note(match: re.Match[str]) -> UndefinedVm:
+    return UndefinedVm(match["uuid"], Position(int(match["epoch"]), int(match["seq"])), int(match["digest"]))
+
+
+def _format_undefined(notes: Mapping[str, UndefinedVm]) -> set[str]:
+    return {
+        f"/{name}/{note.uuid}/{note.grant.epoch}/{note.grant.seq}/{note.xml_digest}" for name, note in notes.items()
+    }
 
 
 def names(remembered: RememberedVms) -> frozenset[str]:
@@ -33,14 +56,24 @@ def forget_paused(ctx: VmStepContext, name: str) -> None:
         ctx.local = ctx.local._replace(remembered=remembered._replace(paused=remembered.paused - {name}))
 
 
-def store_remembered(ctx: VmStepContext) -> None:
-    """Store the names on the disk if they have changed. A pause is stored before it is commanded."""
+def _collect_entries(ctx: VmStepContext) -> RememberedVms:
+    """Return what is to be remembered now. Only an inventory that is up to date changes the names."""
     local = ctx.local
+    paused = local.remembered.paused
     if replication.caught_up(ctx) and not ctx.facts.suspended:
         own = {vm.name for vm in ctx.inventory.owned(ctx.instance.node)}
-        paused = local.remembered.paused - (ctx.inventory.vms.keys() - own)
+        paused -= ctx.inventory.vms.keys() - own
         renamed = {f"{name}/{domain.uuid}" for name, domain in local.renamed.items() if name in own or name in paused}
-        local = local._replace(remembered=RememberedVms(frozenset(own | renamed), paused))
+        entries = own | renamed
+    else:
+        entries = {entry for entry in local.remembered.managed if not entry.startswith("/")}
+    return RememberedVms(frozenset(entries | _format_undefined(local.undefined)), paused)
+
+
+def store_remembered(ctx: VmStepContext) -> None:
+    """Store the names on the disk if they have changed. A pause is stored before it is commanded."""
+    local = ctx.local._replace(remembered=_collect_entries(ctx))
+    if local.remembered != ctx.local.remembered:
         ctx.local = local
     if local.storing or local.remembered == local.stored or not ctx.is_due(local.store_again_at):
         return

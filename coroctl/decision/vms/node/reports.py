@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.vms.node import definitions, dormant, foreign_vms, identity, live_migration, strays
+from coroctl.decision.vms.node import definitions, dormant, foreign_vms, identity, live_migration, strays, undefined_vms
 from coroctl.decision.vms.node.identity import domain_of
 from coroctl.decision.vms.node.local_vms import has_stopped, needs_definition, owned
 from coroctl.decision.vms.types import (
@@ -29,7 +29,22 @@ def reports(ctx: VmStepContext) -> tuple[Report, ...]:
     Those that leave the VM's state as it is come last, as the least urgent.
     """
     found = [*strays.reports(ctx), *(report for vm in owned(ctx) if (report := report_of(ctx, vm)) is not None)]
-    return tuple(sorted(found, key=lambda report: can_wait(ctx, report))[:REPORTS_MAX])
+    changes = sorted(found, key=lambda report: can_wait(ctx, report))[:REPORTS_MAX]
+    # These stand until an operator acts, so they must leave room for the notices that ask for that.
+    room = max(REPORTS_MAX - NOTICES_MAX - len(changes), 0)
+    return (*changes, *list_deletions(ctx)[:room])
+
+
+def list_deletions(ctx: VmStepContext) -> list[Report]:
+    """M12 (e): return reports of the own VMs that were undefined and are off. Those that should run come first."""
+    vms = (vm for name in sorted(ctx.local.undefined) if (vm := ctx.inventory.vms.get(name)) is not None)
+    # M10 (a): a report "off" would end a stop request, although a start may be under way.
+    settled = (vm for vm in vms if vm.node == ctx.instance.node and vm.seen is Seen.OFF and not vm.is_stopping)
+    return [
+        Report(vm.name, vm.grant, Seen.OFF, why=code)
+        for vm in sorted(settled, key=lambda vm: vm.wanted is Wanted.OFF)
+        if (code := undefined_vms.deletion_code(ctx, vm))
+    ]
 
 
 def can_wait(ctx: VmStepContext, report: Report) -> bool:
@@ -51,8 +66,8 @@ def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
         return None
     if ctx.local.domains is None and vm.seen_on != ctx.instance.node:
         return None  # there may be a leftover, which is only recognized until the first report
-    if ctx.local.domains is not None and domain is None and needs_definition(ctx, vm):
-        return None  # M11: the master takes a report as proof that the VM is defined here
+    if ctx.local.domains is not None and domain is None and (needs_definition(ctx, vm) or _is_new_here(ctx, vm)):
+        return None  # M7 (b), M11: the master and the former owner take a report as proof that the VM is defined here
     seen = seen_of(ctx, vm)
     why = live_migration.stayed(ctx, vm)
     if why and not live_migration.is_stuck(vm, domain):
@@ -62,6 +77,11 @@ def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
     if vm.is_stopping and seen is Seen.OFF:
         return None  # M10 (a): that report would end the request, although a start may be under way
     return change_of(ctx, vm, seen)
+
+
+def _is_new_here(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if the VM has not been defined here since this node became its owner."""
+    return not undefined_vms.has_had(ctx.instance.node, vm) and vm.name not in ctx.local.defined
 
 
 def change_of(ctx: VmStepContext, vm: ManagedVm, seen: Seen) -> Report | None:
@@ -78,9 +98,12 @@ def notices(master: MasterState, local: LocalVms) -> list[Notice]:
     """Return this node's notices about VMs, the worst first."""
     waiting = sorted((name, one) for name, one in master.unplaced.items() if one.why)
     unplaced = (Notice(name, one.why, unplaced=one.should_run, retry_s=one.retry_s) for name, one in waiting)
+    stalled = sorted(master.holdups.reasons.items()) if master.holdups.are_stalled else ()
+    held_up = (Notice(name, why, unplaced=True) for name, why in stalled)
     missing = (Notice(name, strays.MISSING) for name in local.missing)
     spared = (Notice(name, dormant.SPARED) for name in local.spared)
-    return [*unplaced, *missing, *spared, *identity.notices(local), *local.warnings]
+    changed_by_hand = (*identity.notices(local), *undefined_vms.list_notices(local))
+    return [*unplaced, *held_up, *missing, *spared, *changed_by_hand, *local.warnings]
 
 
 def first_notices(ctx: VmStepContext, room: int) -> tuple[Notice, ...]:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.settings import MS, SECOND
-from coroctl.decision.vms.actions import DisarmWatchdog, LogEvent
+from coroctl.decision.vms.actions import DisarmWatchdog, LogEvent, VmCommand
 from coroctl.decision.vms.state import WatchdogState
-from coroctl.decision.vms.types import LastHeard
+from coroctl.decision.vms.types import NOTHING, LastHeard, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.facts import Facts
@@ -38,8 +38,22 @@ def may_feed(vm_state: VmState, facts: Facts) -> bool:
     local = vm_state.local
     unknown = local.domains is None and bool(local.remembered.managed)
     holds = facts.has_resources or unknown or vm_state.vm_status.running > 0
+    holds = holds or (may_be_starting(vm_state) and vm_state.instance.mutation_flags.start_counts_for_watchdog)
     quorate = facts.quorate and has_heard_majority(vm_state, facts)
     return quorate or not holds or not vm_state.instance.mutation_flags.feed_needs_quorum
+
+
+def may_be_starting(vm_state: VmState) -> bool:
+    """Return True if libvirt may yet start a VM here that is shown as off, on the word of any incarnation."""
+    if any(command is VmCommand.START for _, command in vm_state.local.commands.values()):
+        return True
+    # A host that is shutting down has ended its guests, and should be powered off rather than reset.
+    if vm_state.instance.leaving:
+        return False
+    inventory = vm_state.replica.inventory
+    if inventory.position == NOTHING:
+        return bool(vm_state.local.remembered.managed)
+    return any(vm.wanted is Wanted.RUNNING or vm.is_stopping for vm in inventory.owned(vm_state.instance.node))
 
 
 def has_heard_majority(vm_state: VmState, facts: Facts) -> bool:

@@ -1,0 +1,52 @@
+"""As holder: tell the lease core while a recovery is under way that the next holder would have to begin anew (I6).
+
+Without a service that starts, the nodes take turns every few seconds (S6), which is less than a fence agent or a
+watchdog needs. Each condition here ends by itself, so the turns are only delayed.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.decision.settings import SECOND
+from coroctl.decision.vms import replication
+from coroctl.decision.vms.actions import KeepLease
+from coroctl.decision.vms.master import dead_nodes
+from coroctl.decision.vms.master.signs_of_life import signed_at
+from coroctl.decision.vms.types import WaitsFor
+
+if TYPE_CHECKING:
+    from coroctl.decision.vms.state import VmStepContext
+    from coroctl.model import NodeId
+
+AFTER_FAILURE_US = 60 * SECOND
+"""After a fence agent has failed, this node does not keep the lease for so long, whatever lease it holds by then."""
+
+
+def note_recovery(ctx: VmStepContext) -> None:
+    is_needed = replication.leads(ctx) and _is_recovering(ctx) and ctx.is_due(ctx.master.keeps_lease_from)
+    if is_needed != ctx.master.keeps_lease:
+        ctx.master = ctx.master._replace(keeps_lease=is_needed)
+        ctx.do(KeepLease(is_needed))
+
+
+def note_failed_agent(ctx: VmStepContext) -> None:
+    """Let the service's turns go on: an agent that hangs would otherwise delay each of them by its time limit."""
+    ctx.master = ctx.master._replace(keeps_lease_from=ctx.now + AFTER_FAILURE_US)
+
+
+def _is_recovering(ctx: VmStepContext) -> bool:
+    offline = dead_nodes.find_owners(ctx) - ctx.facts.members
+    return bool(ctx.master.stranded) or any(_is_confirmed_soon(ctx, node) for node in offline)
+
+
+def _is_confirmed_soon(ctx: VmStepContext, node: NodeId) -> bool:
+    """Return True if the present wait for an offline owner ends in bounded time."""
+    wait = ctx.fences.waits.get(node)
+    if wait is None:
+        # The node counts as lost after P, unless its daemon is heard, or keeps restarting.
+        signs = ctx.fences.signs_of_life.get(node)
+        return node not in replication.heard(ctx) and not (signs is not None and signs.born)
+    if wait.waits_for is WaitsFor.WATCHDOG:
+        return signed_at(ctx, node) <= ctx.fences.lost[node]  # Each sign of life restarts the countdown.
+    return wait.waits_for is WaitsFor.AGENT and not ctx.fences.calls[node].failures
