@@ -135,10 +135,11 @@ def test_a_vm_that_cannot_start_is_repaired_after_a_stop():
     assert advice.index("coroctl vm stop db") < advice.index("virsh") < advice.index("coroctl vm start db")
 
 
-def test_an_older_daemon_is_not_ok_unless_it_has_no_vms():
-    older = {"managed": 2, "recovery": [], "failures": [], "alarms": [], "paused": []}
-    assert [alarm.code for alarm in view_of(read(VmSummary, older)).alarms] == ["machines.unreported"]
-    assert code_of(view_of(read(VmSummary, older | {"managed": 0})).alarms) == OK
+@pytest.mark.parametrize("managed", [0, 2])
+def test_an_older_daemon_stays_ok_and_status_says_what_it_does_not_report(managed):
+    view = view_of(read(VmSummary, {"managed": managed, "recovery": [], "failures": [], "alarms": [], "paused": []}))
+    assert code_of(all_alarms(view.snapshot, NOW)) == OK
+    assert any("too old to report" in line for line in status.lines(view.snapshot)) is bool(managed)
 
 
 @pytest.mark.parametrize("snapshot", [WELL, without(THREE), NO_QUORUM], ids=["well", "node lost", "no quorum"])

@@ -47,7 +47,7 @@ def all_alarms(snapshot: Snapshot, now: float) -> tuple[Alarm, ...]:
 
 
 def under_way(snapshot: Snapshot, now: float) -> tuple[Alarm, ...]:
-    """Return what is in progress and ends by itself, such as fencing. None of it is an alarm."""
+    """Return what is in progress, such as fencing or an upgrade. None of it is an alarm."""
     return tuple(one for one in _everything(snapshot, now) if one.severity is Severity.INFO)
 
 

@@ -214,7 +214,7 @@ VM_ROWS = (
         on=ANY_NODE),
     Row("machines.unknown", IMPAIRED, "{share} in an unknown state: {vms}",
         "coroctl vms shows their nodes; check that those are online, and that libvirt answers there", on=ANY_NODE),
-    Row("machines.unreported", MINOR, "corolistener is too old to report whether all VMs are running",
+    Row("machines.unreported", UNDER_WAY, "corolistener is too old to report whether all VMs are running",
         "check with coroctl vms; upgrade corolistener, and restart it", on=ANY_NODE),
 )
 # fmt: on

@@ -23,7 +23,7 @@ class Impact(IntEnum):
     MINOR = 5
     """An operator has asked for it, or it endangers nothing yet."""
     UNDER_WAY = 6
-    """It ends by itself, so it is no alarm."""
+    """It ends by itself, or with an upgrade, and nothing is known to be wrong. So it is no alarm."""
 
     @property
     def severity(self) -> Severity:

@@ -178,8 +178,9 @@ def count(vm_list: VmList, most: int = 2) -> tuple[Note, ...]:
 
 def notes(view: View, vm_list: VmList | None, trouble: str) -> tuple[Note, ...]:
     """Return lines about alarms, the latest node failures, and the age of the list."""
-    wrong = (one for one in view.alarms if one.kind in (Kind.RECOVERY, Kind.VMS))
-    waits = (Note(one.text, Tone.WARN) for one in under_way(view.snapshot, view.now) if one.kind is Kind.RECOVERY)
+    kinds = (Kind.RECOVERY, Kind.VMS)
+    wrong = (alarm for alarm in view.alarms if alarm.kind in kinds)
+    waits = (Note(alarm.text, Tone.WARN) for alarm in under_way(view.snapshot, view.now) if alarm.kind in kinds)
     found = [*alarms.whole(wrong), *waits, *_failures(view.snapshot)]
     summary = view.snapshot.vm_summary
     if summary and (stopped := stopped_vms(summary.managed, summary.should_run, summary.stopped_with_all)):
