@@ -184,6 +184,9 @@ ROWS = (
         "fix what the check tests on that node; until it passes, the node cannot become master", takeover=BARRED),
     row("failover.unusable-check", DEGRADED, "node_check cannot be run[: {detail}]",
         "install the program, writable by root only; until then the node cannot become master", takeover=BARRED),
+    row("failover.replica-disk", DEGRADED, "cannot store the VM inventory[: {detail}]",
+        "repair that; VMs are recovered and moved only while nodes with a majority of the votes can store it",
+        takeover=DOUBTFUL),
     row("failover.unwatched-network", DEGRADED, "no failover would follow if the network fails[ on {detail}]",
         "name the clients' gateway (coroctl conf set ping_target ADDRESS), which applies from the next switchover;"
         " three hosts, not counting a witness, need only ping each other there; see coroctl help services",
@@ -237,7 +240,7 @@ VM_ROWS = (
     Row("machines.not-stored", DEGRADED, "the inventory lacks the changed definition of a VM[: {detail}]",
         "upgrade corolistener on the master, or store it now with coroctl vm adopt NAME NODE"),
     Row("machines.set-aside", DEGRADED, "a VM inventory with another cluster name or key was set aside[: {detail}]",
-        "its VMs are not protected; if they are this cluster's, adopt them again; otherwise restart corolistener"),
+        "its VMs are not protected; if they are this cluster's, adopt them again; otherwise remove that folder"),
     Row("machines.not-recovered", CRITICAL, "the VMs of an offline node are not recovered yet[: {nodes:nodes}]",
         "coroctl status shows what the recovery waits for", on=ANY_NODE),
     Row("machines.fencing", CRITICAL, "a node could not be fenced[: {nodes:nodes}]",

@@ -6,7 +6,7 @@ import contextlib
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.hypervisor.interface import State, StopCause, Stopped
-from coroctl.decision.vms.actions import VmCommand
+from coroctl.decision.vms.actions import Log, LogEvent, VmCommand
 from coroctl.decision.vms.types import Notice
 
 if TYPE_CHECKING:
@@ -44,6 +44,14 @@ def cause_of(domain: Domain | None) -> StopCause:
     """Return why a VM is off, by its state. That says less than the event did: SIGTERM looks like a shutdown."""
     reason = "" if domain is None else domain.reason
     return next((cause for cause in StopCause if cause.value == reason), StopCause.UNKNOWN)
+
+
+def add_cause(log: Log) -> Log:
+    """Add libvirt's reason to the event of a stop, of which the VM core passes on only the `WORDS`."""
+    cause = next((cause for cause, words in WORDS.items() if words == log.detail), None)
+    if log.event is not LogEvent.STOPPED or cause is None:
+        return log
+    return log._replace(fields={**log.fields, "cause": cause.value})
 
 
 class VmStops:

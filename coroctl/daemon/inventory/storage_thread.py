@@ -42,6 +42,7 @@ INSERT INTO head VALUES (1, 0, 0, 0);
 """
 REPLICA = "inventory.db"
 NOTES = "machines.json"
+SET_ASIDE = "other-cluster-"
 Write = StoreOperations | StoreWhole | StoreRememberedVms
 
 
@@ -200,7 +201,7 @@ class StorageThread:
             files = [path for name in (REPLICA, f"{REPLICA}-journal", NOTES) if (path := self._folder / name).exists()]
             if not files:
                 return None
-            aside = Path(tempfile.mkdtemp(prefix="other-cluster-", dir=self._folder))
+            aside = Path(tempfile.mkdtemp(prefix=SET_ASIDE, dir=self._folder))
             for path in files:
                 path.rename(aside / path.name)
             sync_directory(aside)
@@ -211,6 +212,10 @@ class StorageThread:
                 f" ({error.strerror}); move {REPLICA} and {NOTES} elsewhere"
             ) from None
         return aside
+
+    def find_set_aside(self) -> list[Path]:
+        """Return the folders that `set_aside` has made, also for former incarnations. Blocks, and raises OSError."""
+        return [path for path in self._folder.iterdir() if path.name.startswith(SET_ASIDE) and path.is_dir()]
 
     def submit(self, what: Write) -> None:
         """Have it written and fsynced. Returns at once."""

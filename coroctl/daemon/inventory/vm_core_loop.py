@@ -12,7 +12,9 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.daemon.clock import WakeTimer, now_us
+from coroctl.daemon.hypervisor import vm_stops
 from coroctl.daemon.inventory import copy_search, json_rows, unmanaged_search
+from coroctl.daemon.inventory.set_aside import SetAsideAlarms
 from coroctl.daemon.peers.encryption import DATA_MAX
 from coroctl.daemon.preflight.inputs import Known, Lookup
 from coroctl.daemon.status import unmanaged_vms
@@ -81,17 +83,22 @@ class VmCoreLoop:
         self._reaching = False
         self._shown: Cache = {}
         self._unmanaged = unmanaged_search.UnmanagedSearch(adapters.peers)
+        self._set_aside = SetAsideAlarms(adapters.observer)
         self._tasks = Tasks()
         self._steps: dict[int, asyncio.Future[None]] = {}
         self._numbers = count(1)
 
-    def begin(self, kept: Kept, state: State, *, lost: bool, set_aside: str = "") -> None:
+    def begin(self, kept: Kept, state: State, *, lost: bool) -> None:
         """Create the VM core's state. Its first step comes with the first event that concerns it."""
-        start = core.Start(self._node, kept.inventory, kept.remembered, lost, kept.problem, set_aside=set_aside)
+        start = core.Start(self._node, kept.inventory, kept.remembered, lost, kept.problem)
         self.state = core.boot(start)
         self._adapters.hypervisor.manages(remembered.names(kept.remembered))
         self._show_vms(kept.inventory, facts_of(state, now_us()))
         self.after(None, state)
+        self._tasks.begin(self._set_aside.watch(self._adapters.disk.find_set_aside, self._has_no_vms))
+
+    def _has_no_vms(self) -> bool:
+        return self.state is not None and self.concerned() and not self.state.replica.inventory.vms
 
     async def close(self) -> None:
         """Stop taking in events and carrying out actions. VMs stay as they are (M5)."""
@@ -148,7 +155,10 @@ class VmCoreLoop:
         """Return the state and its facts, for people and for checks; None before `begin`."""
         if self.state is None or self._lease is None:
             return None
-        return Known(self.state, facts_of(self._lease, now_us()))
+        state = self.state
+        if self._set_aside.raised:
+            state = state._replace(alarms=state.alarms | self._set_aside.raised)
+        return Known(state, facts_of(self._lease, now_us()))
 
     def is_moving(self) -> bool:
         return self.state is not None and any(vm.to for vm in self.state.replica.inventory.vms.values())
@@ -344,7 +354,7 @@ class VmCoreLoop:
             case actions.StepFailed(number, _, why):
                 self._end_step(number, StepFailed(why))
             case actions.Log():
-                adapters.observer.vm_logged(action)
+                adapters.observer.vm_logged(vm_stops.add_cause(action))
             case actions.RaiseAlarm():
                 adapters.observer.vm_alarm_raised(action)
             case actions.EndAlarm():

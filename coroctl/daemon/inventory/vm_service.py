@@ -66,7 +66,6 @@ class VmService:
         self._node, self._note = node, reporter.note
         self._loaded = loaded
         self._pull = pull
-        self._set_aside = ""
 
         def post(event: Event) -> None:
             self.core_loop.post_event(event)
@@ -82,7 +81,6 @@ class VmService:
         """Before `begin`: keep another cluster's inventory from replacing this one's. Raises CoroctlError."""
         if folder := await asyncio.to_thread(self._storage.set_aside):
             self._note("inventory-set-aside", folder=str(folder))
-            self._set_aside = str(folder)
 
     async def begin(self, state: State, *, lost: bool) -> None:
         """Load what the former incarnation has stored. `lost`: this node's disk was replaced, or its state damaged."""
@@ -90,7 +88,7 @@ class VmService:
         if kept.remembered_problem:
             self._note("machines", text=kept.remembered_problem)
         replica_lost = lost and kept.inventory.position == NOTHING
-        self.core_loop.begin(kept, state, lost=replica_lost or bool(kept.problem), set_aside=self._set_aside)
+        self.core_loop.begin(kept, state, lost=replica_lost or bool(kept.problem))
         listener = self._loaded().cluster.listener_of(self._node)
         await self._fencing.begin(listener.watchdog_device, listener.watchdog_s)
         self._fencing.review_agents(

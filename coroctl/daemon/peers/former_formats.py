@@ -36,7 +36,9 @@ WARNINGS_SINCE_6 = frozenset({
     "LOW_SPACE", "NEEDS_RESTART", "NO_ROOM_FOR_COPY", "WOULD_LOCK_OUT",
 })  # fmt: skip
 """These are left out, since earlier releases take an unknown code as critical."""
-WARNINGS_SINCE_7 = frozenset({"RESTARTING", "HAS_FAILED", "MANAGER_CONF", "UPGRADE_PENDING", "UPGRADE_STALLED"})
+WARNINGS_SINCE_7 = frozenset({
+    "RESTARTING", "HAS_FAILED", "MANAGER_CONF", "UPGRADE_PENDING", "UPGRADE_STALLED", "REPLICA_DISK",
+})  # fmt: skip
 """These are left out for versions 5 and 6, for the same reason."""
 
 REASONS_SINCE = {

@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.conf.settable import PORTS
+from coroctl.daemon.readiness import files
 from coroctl.daemon.readiness.lacks import lacks
 from coroctl.daemon.readiness.needs import Lack, Needs, Weight
 from coroctl.daemon.worker_thread import on_thread
@@ -129,6 +130,13 @@ class Readiness:
             self.warn(NO_HYPERVISOR="libvirt is not responding" if missed and was_missed else "")
             was_missed = missed
 
+    async def watch_room(self, has_replica: Callable[[], bool], folder: Path) -> None:
+        """Warn while this node could not write its replica of the inventory, which is otherwise noticed too late."""
+        while True:
+            why = await on_thread("readiness", partial(_find_no_room, folder)) if has_replica() else ""
+            self.warn(REPLICA_DISK=why)
+            await asyncio.sleep(AGAIN_S if why else PATIENCE_S)
+
     async def watch_stores(self, under_way: Callable[[], int | None], path: Path) -> None:
         """Warn while a store of the state hangs. `under_way` returns its number.
 
@@ -158,3 +166,11 @@ def is_unmet_need(code: str, text: str) -> bool:
 
 def _has_libvirt() -> bool:
     return any(map(shutil.which, ("libvirtd", "virtqemud")))
+
+
+def _find_no_room(folder: Path) -> str:
+    try:
+        why = files.no_room(folder)
+    except OSError as error:
+        why = f"cannot be checked ({error.strerror})"
+    return f"{folder} {why}" if why else ""

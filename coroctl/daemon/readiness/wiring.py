@@ -30,6 +30,7 @@ def begin_checks(daemon: Observed, tasks: Tasks) -> None:
         tasks.begin(daemon.readiness.watch(partial(_needs, daemon), partial(_check, daemon)))
     tasks.begin(daemon.readiness.watch_hypervisor(partial(_misses_hypervisor, daemon)))
     tasks.begin(daemon.readiness.watch_stores(partial(_store_under_way, daemon), daemon.paths.record))
+    tasks.begin(daemon.readiness.watch_room(partial(_has_replica, daemon), daemon.paths.state))
     connects = daemon.peer_network.pull.connects
     tasks.begin(peer_connections.watch(partial(_running_peers, daemon), connects, partial(_warn_of_tcp, daemon)))
     daemon.vm_service.fencing.watch_devices(partial(_other_hosts, daemon), partial(_fence_occasion, daemon))
@@ -64,6 +65,11 @@ async def _check(daemon: Observed, needs: Needs) -> list[Lack]:
 def _store_under_way(daemon: Observed) -> int | None:
     state = daemon.core_loop.state
     return state.disk.number if state and state.disk.storing is not None else None
+
+
+def _has_replica(daemon: Observed) -> bool:
+    """Return True with `replication: on`. A witness, a suspended node and the master store the inventory, too."""
+    return any(node.replication for node in daemon.file.now.cluster.nodes if node.nodeid == daemon.ready.node)
 
 
 def _running_peers(daemon: Observed) -> set[NodeId]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import shutil
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -11,6 +12,7 @@ import pytest
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.core_loop import Adapters as LeaseTools
 from coroctl.daemon.core_loop import CoreLoop
+from coroctl.daemon.inventory import set_aside
 from coroctl.daemon.inventory.storage_thread import StorageThread
 from coroctl.daemon.inventory.unmanaged_search import QUESTION
 from coroctl.daemon.inventory.vm_core_loop import VmAdapters, VmCoreLoop
@@ -118,9 +120,11 @@ class House:
 
     def vm_alarm_raised(self, action: RaiseAlarm) -> None:
         self.told.append(f"alarm {action.alarm.name}: {action.detail}")
+        self.changed.set()
 
     def vm_alarm_ended(self, action: EndAlarm) -> None:
         self.told.append(f"over {action.alarm.name}")
+        self.changed.set()
 
     def submit(self, number: int, _record: PersistentState) -> None:
         self.loop.call_soon(self.core_loop.post_event, Stored(number))
@@ -260,3 +264,28 @@ async def test_a_vm_is_absent_only_if_its_host_lists_all_others(
     found = await house.host.find(NodeId(2), name)
     await house.end()
     assert found == Lookup(None, "no definition", is_absent=is_absent, namesakes=namesakes)
+
+
+@pytest.mark.parametrize("is_adopted", [False, True])
+async def test_an_inventory_that_a_former_life_has_set_aside_is_an_alarm_until_it_is_removed_or_a_vm_is_adopted(
+    tmp_path: Path, domains: dict[str, Domain], monkeypatch: pytest.MonkeyPatch, is_adopted: bool
+) -> None:
+    monkeypatch.setattr(set_aside, "LOOK_S", 0.01)
+    (tmp_path / "machines.json").touch()
+    folder = StorageThread(tmp_path, lambda _: None).set_aside()
+    assert folder is not None
+    house = House(tmp_path, domains)
+    house.enter()
+
+    def alarms() -> list[tuple[str, str]]:
+        return [(alarm["code"], alarm["about"]) for alarm in (house.host.summary_json() or {})["alarms"]]
+
+    await house.until(lambda: serves(house) and "alarm SET_ASIDE: " in house.told)
+    assert alarms() == [("SET_ASIDE", str(folder))]
+    if is_adopted:
+        assert await house.ask("one", ChangeKind.VM_ADOPT, "a") == Answer("one", Verdict.OK)
+    else:
+        shutil.rmtree(folder)
+    await house.until(lambda: "over SET_ASIDE" in house.told)
+    assert alarms() == []
+    await house.end()

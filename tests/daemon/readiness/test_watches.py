@@ -8,7 +8,7 @@ import pytest
 
 from coroctl.daemon.fencing.device_watch import DeviceWatch
 from coroctl.daemon.fencing.fence_conf import Device, Power
-from coroctl.daemon.readiness import peer_connections, watch
+from coroctl.daemon.readiness import files, peer_connections, watch
 from coroctl.daemon.readiness.needs import Lack, Weight
 from coroctl.daemon.readiness.watch import Readiness, is_unmet_need
 from coroctl.daemon.status import vm_room
@@ -87,6 +87,32 @@ def test_a_store_that_hangs_is_a_warning_until_it_ends_but_slow_ones_are_not():
 
     asyncio.run(live())
     assert told == ["a write to /state hangs", ""]
+
+
+def test_a_full_disk_is_a_warning_while_the_node_has_a_replica(monkeypatch, tmp_path):
+    host = SimpleNamespace(is_full=True, has_replica=False)
+    monkeypatch.setattr(files, "is_full", lambda *_, **__: host.is_full)
+
+    async def in_place(_name, call):
+        return call()
+
+    monkeypatch.setattr(watch, "on_thread", in_place)
+
+    async def live():
+        readiness = Readiness(lambda *_: None)
+        task = asyncio.create_task(readiness.watch_room(lambda: host.has_replica, tmp_path))
+
+        async def warnings():
+            await asyncio.wait({task}, timeout=watch.PATIENCE_S + 1)
+            return readiness.warnings
+
+        assert await warnings() == {}
+        host.has_replica = True
+        assert await warnings() == {"REPLICA_DISK": f"{tmp_path} is on a full file system: free some space"}
+        host.is_full = False
+        assert await warnings() == {}
+
+    asyncio.run(live())
 
 
 def test_a_peer_is_named_while_it_is_heard_and_its_connections_keep_failing():
