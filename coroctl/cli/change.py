@@ -285,6 +285,8 @@ def _as_json(preflight_result: PreflightResult, report: Report | None) -> Json:
             "took_ms": round(report.took_s * 1000),
             "nodes": [node._asdict() for node in report.nodes],
             **({"ok_to_stop": report.ok_to_stop} if report.ok_to_stop else {}),
+            **({"powered_off": list(report.powered_off)} if report.powered_off else {}),
+            **({"shutdown_unknown": list(report.shutdown_unknown)} if report.shutdown_unknown else {}),
             **(_of_drill(report) if report.trials else {}),
         },
     }

@@ -10,11 +10,12 @@ import os
 import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing, suppress
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from coroctl.changes import ABOUT_VMS, ChangeKind, Verdict
 from coroctl.conf.settable import ADDRESS_KEYS
-from coroctl.control import vm_answers
+from coroctl.control import vm_answers, vm_stop_results
 from coroctl.control.config_progress import ConfigProgress, NodeReport
 from coroctl.control.drill.values import Aspect, Trial  # noqa: TC001 - typed_json reads the annotations of `Report`
 from coroctl.control.forcing import check_force
@@ -73,6 +74,10 @@ class Report(NamedTuple):
     advice: str = ""
     ok_to_stop: str = ""
     """yes, no or unknown, after a node of Pacemaker or Proxmox VE was drained."""
+    powered_off: tuple[str, ...] = ()
+    """The VMs whose guests the change has ended without a clean shutdown."""
+    shutdown_unknown: tuple[str, ...] = ()
+    """The VMs that it has stopped, and whose nodes have not said how their guests ended."""
 
     @property
     def master(self) -> str:
@@ -94,6 +99,7 @@ class Report(NamedTuple):
         master = f"{self.master} serves" if self.master else NOBODY_SERVES
         now = f". Now {master}" if self.about_master else ""
         now += f". {self.advice}" if self.advice else ""
+        now += "".join(f"; {clause}" for clause in vm_stop_results.describe(self.powered_off, self.shutdown_unknown))
         match self.verdict:
             case "ok" if self.missing:
                 return "UNKNOWN", ":", f"the change is in force, but after {self.took_s:.0f} s {self.missing}{now}"
@@ -161,9 +167,19 @@ class ChangeClient:
     ) -> Report:
         """Request the change and follow it; `on_step` is called with each step."""
         with closing(_LocalDaemon(self._client, operation, preflight, self._asked_by)) as daemon:
+            before = daemon.vms() if vm_stop_results.may_stop_guests(operation, preflight) else None
             report = follow(daemon, operation, preflight, on_step)
+            if before is not None and report.verdict != "refused":
+                report = self._add_stop_results(report, vm_stop_results.find_stopped(operation, before, daemon.vms()))
         is_about_addresses = operation.content or (operation.setting and preflight.name in ADDRESS_KEYS)
         return self._confirmed(operation, report) if report.done and is_about_addresses else report
+
+    def _add_stop_results(self, report: Report, stopped: Mapping[str, NodeId]) -> Report:
+        # Importing the history would delay every other change.
+        from coroctl.sources.history.through_daemon import events_through_daemon
+
+        results = vm_stop_results.read_results(stopped, report.took_s, partial(events_through_daemon, self._client))
+        return report._replace(powered_off=results.powered_off, shutdown_unknown=results.unknown)
 
     def _confirmed(self, operation: OperationRequest, report: Report) -> Report:
         """Ask whether the master has the new addresses. A second preflight waits for that on every node."""

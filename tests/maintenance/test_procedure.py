@@ -7,11 +7,13 @@ from types import SimpleNamespace
 import pytest
 
 from coroctl.changes import ChangeKind, Check, Verdict
+from coroctl.control.change import Report
 from coroctl.control.maintenance import steps
 from coroctl.control.maintenance.procedure import Procedure
 from coroctl.control.maintenance.rolling import EndOfAll, Job, Rolling, order
 from coroctl.control.operations import OperationRequest
 from coroctl.model import Role, Stage
+from coroctl.model.vms import AFTER_THE_JOB
 from tests.maintenance.stepped import Stepped
 
 BEGIN, END = ChangeKind.MAINTENANCE, ChangeKind.MAINTENANCE_END
@@ -233,3 +235,29 @@ def test_a_failed_migration_becomes_a_restart_only_with_consent(cluster):
     live = {trip.vm.name: trip.is_live for trip in steps.departures(situation, 1)}
     assert live == {"db": True, "mail": True, "web1": False}
     assert [trip.is_live for trip in steps.departures(situation._replace(retries=False), 1)] == [True, False, False]
+
+
+def test_the_result_names_the_guests_that_were_powered_off(cluster, monkeypatch):
+    carry_out = cluster.carry_out
+    moved = sorted(name for name, node in cluster.places().items() if node == 2)
+
+    def with_force(operation, *rest):
+        return carry_out(operation, *rest)._replace(powered_off=(operation.vm,) if operation.vm else ())
+
+    monkeypatch.setattr(cluster, "carry_out", with_force)
+    report = perform(cluster, BEGIN, 2)
+    assert report.done
+    assert list(report.powered_off) == moved
+    assert report.sentence.endswith("POWERED OFF without a clean shutdown")
+
+
+@pytest.mark.parametrize(
+    ("why", "suggests_cold"), [(f"a backup of it is running; {AFTER_THE_JOB}", False), ("it was aborted", True)]
+)
+def test_a_restart_is_not_suggested_for_a_vm_with_a_backup(cluster, monkeypatch, why, suggests_cold):
+    carry_out = cluster.carry_out
+    withdrawn = Report("withdrawn", why, "", (), 0.0, about_master=False)
+    monkeypatch.setattr(cluster, "carry_out", lambda asked, *rest: withdrawn if asked.vm else carry_out(asked, *rest))
+    report = perform(cluster, BEGIN, 2)
+    assert report.why.startswith(why)
+    assert ("--cold" in report.why) is suggests_cold

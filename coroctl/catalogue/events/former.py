@@ -1,7 +1,7 @@
 """Upgrade events that have only a sentence to codes and fields. No other module reads a recorded sentence.
 
-Such events were stored by releases 0.1.0 and 0.2.0.dev0, or come from their nodes during a rolling upgrade. The texts
-here are those releases' and never change. A change's author still travels between nodes in that form.
+Such events were stored by earlier releases, or come from their nodes during a rolling upgrade. The texts here are
+those releases' and never change. A change's author still travels between nodes in that form.
 """
 
 from __future__ import annotations
@@ -31,6 +31,8 @@ _CAUSES: Final = {
 _FAILURES: Final = {"fenced": "fenced", "its watchdog": "watchdog", "confirmed": "confirmed", "it was shut": "shutdown"}
 _WARNINGS: Final = {"hook": "failed", "no-hypervisor": "lost", "record-works": "lost", "machine-state-kept": "missing"}
 """The causes that only the level `warning` indicated."""
+_STOPS: Final = {"the guest shut down": "shutdown", "it was powered off": "destroyed"}
+"""Until 0.3.0, `machine-stopped` had only a text."""
 _CHANGE: Final = r"(?P<verb>[a-z-]+(?: add| remove)?)(?: of node)? (?P<node>\d{1,10})(?: to (?P<value>\d{1,10}))?"
 
 
@@ -54,9 +56,15 @@ def upgraded(event: str, level: str, details: Mapping[str, Any], actor: str, ori
         found |= {"what": "not-recovered", "cause": _CAUSES.get(str(details.get("why")), "")}
     elif event in _WARNINGS and level == "warning":
         found["cause"] = _WARNINGS[event]
-    elif cause := _CAUSES.get(str(details.get("why" if event == "lease-lost" else "reason"))):
+    elif cause := _cause_of(event, details):
         found["cause"] = cause
     return {**found, **details}
+
+
+def _cause_of(event: str, details: Mapping[str, Any]) -> str | None:
+    if event == "machine-stopped":
+        return _STOPS.get(str(details.get("text")))
+    return _CAUSES.get(str(details.get("why" if event == "lease-lost" else "reason")))
 
 
 def change_of(what: str) -> dict[str, str | int]:

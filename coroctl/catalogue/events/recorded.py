@@ -173,6 +173,7 @@ IN_HISTORY: Final = {
 ONLY_IN_LOG: Final = {
     LogLevel.ALERT: (Row("alarm/fence-agent", INFO, "the VMs of {about:node} wait for the fence agent to finish"),),
     LogLevel.WARNING: (
+        Row("machine-stopped/destroyed", WARNING, "{who} powered {machine} off, because its guest had not shut down"),
         Row("claim-failed", WARNING, "{who} got no majority[ for lease {tenure}]"),
         Row("step-failed", WARNING, "{who} failed to {step}"),
         Row("step-error", WARNING, "{who} failed to {step}: {why}"),

@@ -18,6 +18,7 @@ from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Outcome
 from coroctl.analysis.vms import VmList
 from coroctl.changes import ChangeKind
+from coroctl.control import vm_stop_results
 from coroctl.control.change import Report, Step
 from coroctl.control.forcing import check_force
 from coroctl.control.maintenance import plan, readiness, steps
@@ -28,6 +29,7 @@ from coroctl.control.preflight import FORECAST, PORT
 from coroctl.control.reason import NOT_RECORDED
 from coroctl.errors import CoroctlError
 from coroctl.model import Stage, label
+from coroctl.model.vms import AFTER_THE_JOB
 from coroctl.words import agreeing, listed
 
 if TYPE_CHECKING:
@@ -81,6 +83,7 @@ class Procedure:
         self._reason = ""
         self._leaving: NodeId | None = None
         """The master that this run may have suspended, until a successor is confirmed."""
+        self._step_reports: list[Report] = []
 
     def look(self) -> Situation:
         """Return the cluster's present state. Raises CoroctlError with the reason if corolistener does not tell it."""
@@ -140,6 +143,7 @@ class Procedure:
         """Take all steps that are left. If that stops, or is interrupted, the report says how far it has come."""
         begun, self._force, self._has_asked = self.clock(), operation.force, False
         self._host = preflight.host
+        self._step_reports = []
         self._reason = "" if NOT_RECORDED in preflight.checks else operation.reason
         self.tell = lambda text: on_step(Step(self.clock() - begun, text))
         try:
@@ -148,7 +152,10 @@ class Procedure:
             verdict, why = ("failed", f"{error}{self._so_far()}") if self._has_asked else ("refused", str(error))
         except KeyboardInterrupt:
             verdict, why = "unknown", f"interrupted{self._so_far()}"
-        return Report(verdict, why, "", (), self.clock() - begun, about_master=False)
+        return Report(verdict, why, "", (), self.clock() - begun, about_master=False)._replace(
+            powered_off=tuple(sorted({name for report in self._step_reports for name in report.powered_off})),
+            shutdown_unknown=tuple(sorted({name for report in self._step_reports for name in report.shutdown_unknown})),
+        )
 
     def run(self, operation: OperationRequest) -> str:
         """Return the result in words. Raises Stopped."""
@@ -315,6 +322,9 @@ class Procedure:
         if _hands_over(operation, found, situation):
             self._leaving = operation.node
         report = self.changes.carry_out(operation, found, lambda _step: None)
+        self._step_reports.append(report)
+        for clause in vm_stop_results.describe(report.powered_off, report.shutdown_unknown):
+            self.tell(clause)
         if report.verdict == "refused":
             self._leaving = was_leaving
         self._has_asked = had_asked or report.verdict != "refused"
@@ -322,7 +332,8 @@ class Procedure:
             self.tell(f"{report.master} is master" if report.master else "no master")
         if self._leaving and report.missing and report.about_master and not report.master:
             raise Stopped(f"after {report.took_s:.0f} s, {report.missing}")
-        if report.verdict == "failed":
+        # A restart would abort the job, such as a backup.
+        if report.verdict == "failed" or (report.verdict == "withdrawn" and report.why.endswith(AFTER_THE_JOB)):
             raise Stopped(report.why)
         if report.verdict == "withdrawn":
             raise Stopped(f"{report.why}; with --cold, the next run restarts it instead")

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.history.evidence.live import Truncated
 from coroctl.analysis.history.incidents.values import Evidence
+from coroctl.analysis.history.records import records_of
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 from coroctl.sources.history.read import Fetcher
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
     from coroctl.analysis.history.evidence.live import Fetched
+    from coroctl.analysis.history.values import Record
     from coroctl.sources.corolistener.client import Client, Stream
     from coroctl.sources.history.nearby import Found
     from coroctl.sources.history.read import Answers
@@ -52,6 +54,12 @@ def through_daemon(client: Client, former: Mapping[NodeId, str] | None = None) -
         partial(_journals, client, heard),
         events,
     )
+
+
+def events_through_daemon(client: Client, since: Mapping[NodeId, float]) -> list[Record]:
+    """Return each node's events from a time on, oldest first. A node that does not send them has none."""
+    lines, _ = _fetch(client, "events", since)
+    return [record for node, own in lines.items() for record in records_of(node, own)]
 
 
 def nearby_through_daemon(client: Client, names: Mapping[NodeId, str], times: Mapping[str, float]) -> Found:

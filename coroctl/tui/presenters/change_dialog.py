@@ -250,6 +250,8 @@ def end_note(operation: OperationRequest, name: str, report: Report) -> Note:
 
 
 def _tone(report: Report) -> Tone:
+    if report.done and (report.powered_off or report.shutdown_unknown):
+        return Tone.WARN
     if report.done:
         # Green would invite a shutdown that ok-to-stop has not allowed.
         return Tone.GOOD if report.ok_to_stop in ("", "yes") else Tone.WARN
