@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(400)]
 
 SECTOR = 512
+BACKUP = "<domainbackup mode='pull'><server transport='unix' socket='/tmp/backup'/></domainbackup>"
 STATE_FILES = "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd /var/lib/libvirt/swtpm/*/tpm2/tpm2-00.permall"
 
 
@@ -230,12 +231,7 @@ def test_a_refused_migration_says_so_and_is_no_failure_of_the_vm(vm_cluster: VmC
 @pytest.mark.parametrize(
     ("job", "begin", "end"),
     [
-        (
-            "a backup",
-            "echo \"<domainbackup mode='pull'><server transport='unix' socket='/tmp/backup'/></domainbackup>\""
-            " | virsh backup-begin vm2 /dev/stdin",
-            "virsh domjobabort vm2",
-        ),
+        ("a backup", f'echo "{BACKUP}" | virsh backup-begin vm2 /dev/stdin', "virsh domjobabort vm2"),
         ("a block job", "virsh blockcopy vm2 hda /tmp/copy.qcow2 --transient-job", "virsh blockjob vm2 hda --abort"),
     ],
     ids=["backup", "block-copy"],
