@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from coroctl.decision.lease_types import NOBODY
+from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.vms.actions import Alarm, Command, EndAlarm, RaiseAlarm, ReadDomain, VmCommand
-from coroctl.decision.vms.events import DomainRead, Done, Failed, Hypervisor, HypervisorGone, Tick
+from coroctl.decision.vms.events import DomainRead, Done, Failed, Hypervisor, HypervisorGone, Tick, VmRequest
 from coroctl.decision.vms.types import NOTHING, Domain, ManagedVm, Notice, Position, Report, Seen, Wanted
 from coroctl.model import NodeId
 from tests.decision.build_estate import ME, TERM, THREE, TWO, Holder, managed_vm
@@ -36,6 +37,29 @@ def test_a_changed_definition_is_stored_and_the_vm_is_still_wanted_to_run() -> N
     answers(one, "new")
     assert (known(one).xml, known(one).memory_mib, known(one).node) == ("new", 1024, TWO)
     assert known(one).wanted is Wanted.RUNNING
+
+
+def test_a_wrong_size_is_corrected_although_the_xml_is_current() -> None:
+    """Release 0.3.0 has stored such rows."""
+    holder = Holder(managed_vm("a", ME))
+    holder.feed(Hypervisor((Domain("a", UUID, Seen.RUNNING, memory_mib=1024),), holder.free_mib))
+    answers(holder, known(holder).xml)
+    assert known(holder).memory_mib == 1024
+    holder.passes(2)
+    assert holder.of(ReadDomain) == []
+
+
+def test_a_move_does_not_wait_for_the_size_which_an_earlier_master_never_stores() -> None:
+    holder = Holder(managed_vm("a", ME))
+    holder.feed(Hypervisor((Domain("a", UUID, Seen.RUNNING, memory_mib=1024),), holder.free_mib))
+    holder.feed(VmRequest("move", ChangeKind.VM_MOVE, "a", TWO, ME, cold=True))
+    assert commands(holder) == [VmCommand.STOP]
+
+
+def test_the_size_alone_does_not_renew_the_grant_of_an_undefined_vm() -> None:
+    holder = Holder(managed_vm("a", ME))
+    holder.feed(Hypervisor((Domain("a", UUID, Seen.RUNNING, transient=True, memory_mib=1024),), holder.free_mib))
+    assert holder.of(ReadDomain) == []
 
 
 def test_a_reading_that_fails_is_repeated_and_the_vm_is_not_taken_meanwhile() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm
@@ -17,14 +18,18 @@ STORED_WITHIN_US = 30 * SECOND
 
 
 def differs(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    """Return True if this node has a newer definition of its own VM than the inventory.
+    """Return True if this node has a newer definition or size of its own VM than the inventory.
 
     Until the node's first report about the VM, what it has is not newer: it has just arrived, or is a leftover.
     """
     domain = (ctx.local.domains or {}).get(vm.name)
     if domain is None or domain.uuid != vm.uuid or vm.seen_on != ctx.instance.node:
         return False
-    return domain.definition not in ("", vm.xml) and ctx.instance.mutation_flags.definition_follows
+    # A master with release 0.3.0 stores no size without a new XML, so a move must not wait for the size.
+    # M12 (c): a new grant with the same XML would be taken for a request to define an undefined VM again.
+    is_resized = domain.memory_mib not in (0, vm.memory_mib) and vm.to == NOBODY and not domain.transient
+    is_edited = domain.definition not in ("", vm.xml)
+    return (is_edited or is_resized) and ctx.instance.mutation_flags.definition_follows
 
 
 def watch(ctx: VmStepContext) -> None:
