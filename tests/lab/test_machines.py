@@ -74,9 +74,10 @@ def test_libvirt_guests_shuts_down_a_quick_and_a_slow_guest_but_not_a_deaf_one(l
 
 
 @pytest.mark.timeout(300)
-def test_the_driver_on_a_node(lab: Lab) -> None:
+@pytest.mark.parametrize("name", ["test_driver.py", "test_changes_by_hand.py"])
+def test_the_driver_on_a_node(lab: Lab, name: str) -> None:
     pytest.importorskip("libvirt", reason="libvirt-python is not installed (scripts/debian-packages libvirt)")
-    run_on_node(lab, TOP / "tests/on_node/machines", 290)
+    run_on_node(lab, TOP / "tests/on_node/machines" / name, 290)
 
 
 def test_a_second_start_is_flagged_and_a_move_is_not(lab: Lab) -> None:

@@ -8,10 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import hashlib
-import io
-import tarfile
-import time
 import zlib
 from collections import defaultdict
 from functools import partial
@@ -19,10 +15,22 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from coroctl.daemon.hypervisor import libvirt_metadata, portability, state_files
-from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text, size_mib, unpacked
+from coroctl.daemon.hypervisor.definition import (
+    SNAPSHOT,
+    Definition,
+    Record,
+    StateCopy,
+    from_text,
+    parsed,
+    size_mib,
+    xml_of,
+)
+from coroctl.daemon.hypervisor.disk_history import DiskHistory
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
 from coroctl.daemon.hypervisor.libvirt_session import Session
-from coroctl.daemon.state.atomic_files import replace
+from coroctl.daemon.hypervisor.live_disks import with_live_disks
+from coroctl.daemon.hypervisor.vm_files import FileCalls, VmFiles
+from coroctl.daemon.hypervisor.wrong_images import RecoveryJudge
 from coroctl.daemon.worker_thread import on_thread
 
 if TYPE_CHECKING:
@@ -36,8 +44,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-FILES_S = 5.0
-DEFINITION_KEPT, STATE_KEPT = "machine-definition-kept", "machine-state-kept"
+DEFINITION_KEPT = "machine-definition-kept"
+STATE_KEPT = "machine-state-kept"
 
 
 class Reading(NamedTuple):
@@ -53,74 +61,10 @@ class Reading(NamedTuple):
     """libvirt still lacks some of the records. Each reading offers them again."""
 
 
-class FileCalls:
-    """Runs calls that may hang on a file system on threads; while one hangs, no other is begun for the same key."""
-
-    def __init__(self) -> None:
-        self._calls: dict[str, asyncio.Future[object]] = {}
-
-    async def __call__(self, key: str, work: Callable[[], T]) -> T:
-        if (former := self._calls.get(key)) is not None:
-            await asyncio.wait({former}, timeout=FILES_S)
-        if key not in self._calls:
-            answer = on_thread(f"files: {key}", work)
-            self._calls[key] = answer  # type: ignore[assignment]
-            answer.add_done_callback(lambda _: (self._calls.pop(key), answer.exception()))
-            await asyncio.wait({answer}, timeout=FILES_S)
-            if answer.done():
-                try:
-                    return answer.result()
-                except OSError as error:
-                    raise HypervisorError(str(error)) from None
-        raise HypervisorError(f"the file system has not answered within {FILES_S:g} s")
-
-
-class VmFiles:
-    """The daemon's own files about single VMs, below its state directory. Every method blocks, and raises OSError.
-
-    `pending/UUID`: snapshot and checkpoint records that belong to a VM, and that libvirt does not have at the moment.
-    `kept/NAME-DIGEST.tar.gz`: what would otherwise have been deleted or overwritten. Only an operator removes these.
-    """
-
-    def __init__(self, folder: Path) -> None:
-        self._pending = folder / "pending"
-        self._kept = folder / "kept"
-
-    def pending(self, uuid: str) -> tuple[Record, ...]:
-        try:
-            return from_text((self._pending / uuid).read_text(errors="replace")).records
-        except FileNotFoundError:
-            return ()
-
-    def set_pending(self, uuid: str, records: tuple[Record, ...]) -> None:
-        if records:
-            self._pending.mkdir(mode=0o700, exist_ok=True)
-            replace(self._pending / uuid, Definition("", records).text().encode(), durable=True)
-        else:
-            (self._pending / uuid).unlink(missing_ok=True)
-
-    def keep(self, name: str, definition: Definition) -> Path:
-        """Write an archive that an operator can unpack with tar, durably. Return its path."""
-        members = {"domain.xml": definition.xml.encode()}
-        for number, record in enumerate(definition.records, 1):
-            members[f"{record.kind}-{number}.xml"] = record.xml.encode()
-        for number, copy in enumerate(definition.state, 1):
-            members |= {f"state-{number}/{file}": unpacked(content) for file, content in copy.files.items()}
-        data = io.BytesIO()
-        with tarfile.open(fileobj=data, mode="w:gz") as archive:
-            for member, content in members.items():
-                entry = tarfile.TarInfo(member)
-                entry.size, entry.mode, entry.mtime = len(content), 0o600, int(time.time())
-                archive.addfile(entry, io.BytesIO(content))
-        digest = hashlib.sha256(definition.text().encode()).hexdigest()[:12]
-        path = self._kept / f"{name[:50]}-{digest}.tar.gz"
-        self._kept.mkdir(mode=0o700, exist_ok=True)
-        replace(path, data.getvalue(), durable=True)
-        return path
-
-
 class DefinitionStore:
     def __init__(self, driver: Libvirt, folder: Path, note: Note) -> None:
+        self.disks = DiskHistory()
+        self.recoveries = RecoveryJudge()
         self._driver = driver
         self._files = VmFiles(folder)
         self._note = note
@@ -135,16 +79,32 @@ class DefinitionStore:
     async def read(self, vm: ManagedVm) -> Reading | None:
         """Read all that libvirt has of a managed VM. Return None unless it has the VM under the inventory's name."""
         async with self._locks[vm.name]:
-            shown, found = await self._driver.read(vm, lambda session: libvirt_metadata.read(session, vm.uuid))
+            found, xml = await self._inspect(vm)
             # M12: no other node could define the VM from the XML of a renamed one.
-            if shown is None or found is None or shown.name != vm.name:
+            if found is None or _name_in(found.xml) != vm.name:
                 return None
-            reading = await self._complete(vm.name, found, vm)
+            reading = await self._complete(vm.name, found._replace(xml=xml), vm)
+            try:
+                await self._correct(vm, found, xml)
+            except (HypervisorError, HypervisorUnknown) as error:
+                warning = f"its definition in libvirt names a disk image that it has left; use virsh edit ({error})"
+                reading = reading._replace(warnings=(warning, *reading.warnings))
             definition = reading.definition
             text = await _beside_the_loop(definition.text) if definition.records else definition.text()
             if reading.has_pending:
                 reading = reading._replace(warnings=(*reading.warnings, *await self._add_pending(vm)))
             return reading._replace(text=text)
+
+    def recall(self, vm: ManagedVm) -> Reading | None:
+        """Return the definition of a VM that libvirt has forgotten; None unless it last ran on other disks."""
+        stored = xml_of(vm.xml)
+        try:
+            xml = self.disks.with_last_disks(vm.uuid, stored)
+        except HypervisorError:
+            return None  # No node can start it from a damaged definition.
+        if xml == stored:
+            return None
+        return Reading(Definition(xml), (), size_mib(xml), text=xml + vm.xml.removeprefix(stored))
 
     async def find_changed_state(self, paths: Collection[state_files.StatePath]) -> set[state_files.StatePath]:
         """Return those of the NVRAM and TPM state paths that may have changed since they were copied. Never raises."""
@@ -177,16 +137,19 @@ class DefinitionStore:
         """Define the VM as the inventory has it, unless it is defined: then the definition here is the newest."""
         async with self._locks[vm.name]:
             wanted = from_text(vm.xml)
-            if await self._metadata(vm) is not None:
+            found, xml = await self._inspect(vm, with_records=False)
+            if found is not None:
                 await self._keep_missing_state(vm.name, wanted)
-                await self.make_persistent(vm, wanted.xml)
+                await self._correct(vm, found, xml)
+                await self._define_transient(vm, found, xml)
                 return
             # Before any file is written: the namesake may keep its NVRAM at the same path.
             if await self._driver.named(vm.name) is not None:
                 raise HypervisorError(f"define {vm.name}: another VM of that name is defined here, with another UUID")
             await self._restore_state(vm.name, wanted)
             await self._set_pending(vm.name, vm.uuid, wanted.records)
-            await self._driver.define(vm, wanted.xml)
+            await self._driver.define(vm, self.disks.with_last_disks(vm.uuid, wanted.xml))
+            self.disks.forget(vm.uuid)
             await self._add_pending(vm)
 
     async def arrived(self, vm: ManagedVm) -> None:
@@ -216,25 +179,50 @@ class DefinitionStore:
             await self._set_pending(vm.name, vm.uuid, here.records)
             await self._driver.change("remove the snapshot records of", vm, libvirt_metadata.remove_snapshot_records)
 
-    async def make_persistent(self, vm: Vm, xml: str = "") -> None:
-        """Define a transient VM. When its process ends, libvirt would forget it, and delete its TPM state."""
-        await self._driver.change("define", vm, partial(Session.make_persistent, xml=xml))
+    async def make_persistent(self, vm: ManagedVm) -> None:
+        """Define a transient VM. When its process ends, libvirt would forget it, and delete its TPM state.
+
+        It gets the XML of `vm`, or its own if that is empty, and in either case the disks that it runs on.
+        """
+        await self._define_transient(vm, *await self._inspect(vm, with_records=False))
+
+    async def _define_transient(self, vm: Vm, found: Metadata | None, xml: str) -> None:
+        if found is not None and found.transient:
+            await self._driver.change("define", vm, partial(Session.make_persistent, xml=xml))
+
+    async def _correct(self, vm: Vm, found: Metadata, xml: str) -> None:
+        """Replace a persistent definition that names an abandoned image by `xml`: a start would roll the disk back."""
+        if found.transient or xml == found.xml:
+            return
+        path = await self._on_disk(vm.name, partial(self._files.keep, vm.name, Definition(found.xml)))
+        await self._driver.change("correct the disks of", vm, partial(libvirt_metadata.replace_definition, found, xml))
+        self._note(DEFINITION_KEPT, machine=vm.name, file=str(path), cause="abandoned")
 
     async def remove(self, vm: ManagedVm) -> None:
         """Undefine a VM that is off. Its NVRAM and TPM state stay, for they may be on shared storage."""
         async with self._locks[vm.name]:
-            found = await self._metadata(vm)
+            found, xml = await self._inspect(vm)
             if found is not None:
-                here, known = (await self._complete(vm.name, found, vm)).definition, from_text(vm.xml)
-                if not here.configured_like(known):
-                    await self._keep(vm.name, here, DEFINITION_KEPT)
-                elif here.records or not _same_content(here.state, known.state):
-                    # The next owner may not have taken the records.
-                    await self._keep(vm.name, here, STATE_KEPT)
+                here = (await self._complete(vm.name, found._replace(xml=xml), vm)).definition
+                await self._keep_unstored(vm, here)
                 for copy in here.state:
                     self._copies.pop(Path(copy.path), None)
+            elif (recalled := self.recall(vm)) is not None:
+                await self._keep_unstored(vm, recalled.definition)
+            self.disks.forget(vm.uuid)
             await self._driver.undefine(vm)
             await self._set_pending(vm.name, vm.uuid, ())
+
+    async def _keep_unstored(self, vm: ManagedVm, here: Definition) -> None:
+        """Archive a definition that is about to be removed, if the inventory may lack any of it."""
+        known = from_text(vm.xml)
+        if not here.configured_like(known):
+            is_missed = self.recoveries.has_missed_an_image(vm, here.xml)
+            path = await self._on_disk(vm.name, partial(self._files.keep, vm.name, here, is_missed=is_missed))
+            self._note(DEFINITION_KEPT, machine=vm.name, file=str(path))
+        elif here.records or not _same_content(here.state, known.state):
+            # The next owner may not have taken the records.
+            await self._keep(vm.name, here, STATE_KEPT)
 
     async def archive(self, vm: ManagedVm) -> Path:
         """Write the definition that the inventory has to an archive, and return its path."""
@@ -246,6 +234,20 @@ class DefinitionStore:
                 return self._files.keep(vm.name, Definition(vm.xml))  # A damaged part stays in the XML, as a comment.
 
         return await self._on_disk(f"{vm.name}/archive", write)
+
+    async def _inspect(self, vm: ManagedVm, *, with_records: bool = True) -> tuple[Metadata | None, str]:
+        """Return what libvirt has of a managed VM, and the XML from which it is to be started next."""
+        number = self.disks.begin_reading()
+        found = await self._driver.read(vm, partial(libvirt_metadata.read, uuid=vm.uuid, with_records=with_records))
+        if found is None:
+            return None, ""
+        xml = self.disks.take_reading(number, found)
+        if not found.transient:
+            return found, xml
+        # What libvirt shows of a transient VM is no definition that an operator has chosen, but it alone knows the
+        # disks. It would refuse the inventory's XML for a renamed VM.
+        fits = bool(vm.xml) and _name_in(vm.xml) == _name_in(xml)
+        return found, with_live_disks(xml_of(vm.xml) if fits else xml, found.live_xml)
 
     async def _metadata(self, vm: Vm) -> Metadata | None:
         return await self._driver.look(f"read {vm.name}", lambda session: libvirt_metadata.read(session, vm.uuid))
@@ -322,6 +324,10 @@ class DefinitionStore:
 async def _beside_the_loop(work: Callable[[], T]) -> T:
     """Work on a VM's records on a thread. Two years of daily checkpoints would hold the lease up for 0.2 s."""
     return await on_thread("snapshot records", work)
+
+
+def _name_in(xml: str) -> str:
+    return parsed(xml).findtext("name", "")
 
 
 def _stored_copy(known: ManagedVm | None, where: state_files.StatePath) -> StateCopy | None:

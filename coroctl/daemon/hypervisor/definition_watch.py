@@ -16,9 +16,10 @@ from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnkno
 from coroctl.daemon.worker_thread import WorkerThread
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Collection, Iterable, Mapping
 
     from coroctl.daemon.hypervisor.definition_store import DefinitionStore, Reading
+    from coroctl.daemon.hypervisor.interface import Domain
     from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
     from coroctl.daemon.worker_thread import Tasks
     from coroctl.decision.vms.types import ManagedVm
@@ -75,6 +76,20 @@ class DefinitionWatch:
         if vm.name in self._own:
             self._record(vm.name, reading, () if reading is None else reading.warnings)
         return reading
+
+    def recall_vanished(self, shown: Collection[Domain], vms: Collection[ManagedVm]) -> list[tuple[ManagedVm, Reading]]:
+        """Return those of `vms` that libvirt no longer shows, and that last ran here on other disks than they name."""
+        history = self._store.disks
+        vanished = []
+        for uuid in sorted(history.uuids() - {domain.uuid for domain in shown}):
+            vm = next((vm for vm in vms if vm.uuid == uuid), None)
+            reading = None if vm is None else self._store.recall(vm)
+            # M12: it must not hide another VM that has taken its name.
+            if vm is not None and reading is not None and all(domain.name != vm.name for domain in shown):
+                vanished.append((vm, reading))
+            elif vm is None or vm.name not in self._own:
+                history.forget(uuid)  # Otherwise it would undo what the VM's next owner does with the disks.
+        return vanished
 
     def _record(self, name: str, reading: Reading | None, warnings: tuple[str, ...]) -> None:
         before = self.readings.pop(name, None), self.warnings.pop(name, ())

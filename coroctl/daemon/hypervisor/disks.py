@@ -82,7 +82,7 @@ def _disk(disk: Element) -> Disk:
     while layer is not None and (source := _source(layer)) is not None:
         store = layer.find("source/dataStore")
         data_file = None if store is None else _source(store)
-        images.append(Image(source, _format(layer), layer is disk and _is_lasting(disk), data_file))
+        images.append(Image(source, _format(layer), layer is disk and is_lasting(disk), data_file))
         layer = layer.find("backingStore")
     return Disk(tuple(images), is_complete=layer is not None)
 
@@ -167,21 +167,36 @@ def _plain_remote(uri: str) -> Remote | None:
     return Remote(uri, found["server"], uri)
 
 
+def disks_by_target(domain: Element) -> dict[str, Element]:
+    """Return the disks and drives by their targets, such as ``vdb``."""
+    targets = ((disk.find("target"), disk) for disk in domain.iterfind("devices/disk"))
+    return {target.get("dev", ""): disk for target, disk in targets if target is not None}
+
+
+def image_name(layer: Element) -> str:
+    """Return a name that identifies the image of a disk, a mirror or a backing store; empty if it has none."""
+    source = layer.find("source")
+    if source is None:
+        return ""
+    if path := source.get("file") or source.get("dev") or source.get("dir") or source.get("path"):
+        return path
+    if source.get("pool"):
+        return f"volume {source.get('volume')} in pool {source.get('pool')}"
+    return _remote(layer, source).name if source.get("protocol") else ""
+
+
+def writable_images(xml: str) -> dict[str, str]:
+    """Return the name of the top image of each disk to which the guest writes, by target."""
+    disks = disks_by_target(parsed(xml)).items()
+    return {target: name for target, disk in disks if is_lasting(disk) and (name := image_name(disk))}
+
+
 def hot_plugged_disks(live_xml: str, xml: str) -> list[str]:
-    """Return the targets, such as ``vdb``, of writable disks that the VM uses now and would not after a restart."""
-    kept = _writable(parsed(xml))
-    return [target for target, image in _writable(parsed(live_xml)).items() if kept.get(target) != image]
+    """Return the targets of writable disks whose images the VM uses now and would not after a restart."""
+    kept = writable_images(xml)
+    return [target for target, image in writable_images(live_xml).items() if kept.get(target) != image]
 
 
-def _writable(domain: Element) -> dict[str, tuple[str | None, ...]]:
-    found = {}
-    for disk in domain.iterfind("devices/disk"):
-        source = disk.find("source")
-        target = disk.find("target")
-        if source is not None and target is not None and _is_lasting(disk):
-            found[target.get("dev", "")] = tuple(map(source.get, ("file", "dev", "name", "volume")))
-    return found
-
-
-def _is_lasting(disk: Element) -> bool:
+def is_lasting(disk: Element) -> bool:
+    """Return True if what the guest writes to the disk outlasts its process."""
     return disk.find("readonly") is None and disk.find("transient") is None

@@ -127,7 +127,17 @@ class DiskError(NamedTuple):
     """The disk's name in the definition, such as "vda"; empty if it is not known."""
 
 
-Incident = Stopped | DiskError
+class Pivoted(NamedTuple):
+    """A block job that can move a disk, a copy or a commit of its top image, has completed."""
+
+    uuid: str
+    disk: str
+    """Such as "vda"."""
+    path: str
+    """The file or device that the disk is on now."""
+
+
+Incident = Stopped | DiskError | Pivoted
 """What has happened to a VM, and cannot be read from its state later."""
 
 

@@ -169,15 +169,15 @@ class Libvirt:
             raise HypervisorError(f"{what}: libvirtd has not answered within {BRIEF_S:g} s")
         return answer.result()
 
-    async def read(self, vm: Vm, details: Callable[[Session], T]) -> tuple[Domain | None, T]:
-        """Read a VM's state and its `details` in one call, as `look` does. The state is reported first."""
+    async def read(self, vm: Vm, details: Callable[[Session], T]) -> T:
+        """Read a VM's state and its `details` in one call, as `look` does. Report the state, and return those."""
 
         def work(session: Session) -> tuple[list[_Reading], T]:
             return self._read_each(session, [vm.uuid]), details(session)
 
         readings, found = await self.look(f"read {vm.name}", work)
         self._take_in(readings)
-        return readings[0].domain, found
+        return found
 
     async def named(self, name: str) -> Domain | None:
         """Return the VM that has this name now, whichever it is."""

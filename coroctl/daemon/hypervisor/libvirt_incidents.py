@@ -1,4 +1,4 @@
-"""Turns libvirt's events into incidents: why a VM's process has ended, and which of its disks has failed.
+"""Turns libvirt's events into incidents: why a VM's process has ended, and which of its disks has failed or moved.
 
 The callbacks run on libvirt's event thread. The other methods block, and raise libvirt's own errors.
 
@@ -16,7 +16,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from coroctl.daemon.hypervisor.definition import parsed
-from coroctl.daemon.hypervisor.interface import DiskError, StopCause, Stopped
+from coroctl.daemon.hypervisor.interface import DiskError, Pivoted, StopCause, Stopped
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -43,6 +43,8 @@ class IncidentListener:
         self._causes = _causes(virt)
         self._shutdowns: dict[str, int] = {}
         """For each VM that is ending, libvirt's detail that says who has asked for that."""
+        self._job_paths: dict[str, str] = {}
+        """For each VM, the path in the first of the two events about a block job."""
         self._window_ends = 0.0
         self._errors = 0
         self._failed_disks: set[tuple[str, str]] = set()
@@ -62,6 +64,19 @@ class IncidentListener:
             self._happened(Stopped(uuid, StopCause.TERMINATED if by_signal and cause is StopCause.SHUTDOWN else cause))
         elif event in (virt.VIR_DOMAIN_EVENT_STARTED, virt.VIR_DOMAIN_EVENT_RESUMED):
             self._shutdowns.pop(uuid, None)  # A reboot may begin with a shutdown.
+
+    def note_job_path(self, _connection: Any, domain: Any, path: str, *_event: Any) -> None:
+        """Take the first event about a block job, which names the disk by its present path, unless it is remote."""
+        self._job_paths[domain.UUIDString()] = path
+
+    def report_pivot(self, _connection: Any, domain: Any, disk: str, *event: Any) -> None:
+        """Take the second event about a block job, which names the disk by its target."""
+        virt = self._virt
+        kind, status, _opaque = event
+        path = self._job_paths.pop(domain.UUIDString(), "")
+        can_move = kind in (virt.VIR_DOMAIN_BLOCK_JOB_TYPE_COPY, virt.VIR_DOMAIN_BLOCK_JOB_TYPE_ACTIVE_COMMIT)
+        if path and can_move and status == virt.VIR_DOMAIN_BLOCK_JOB_COMPLETED:
+            self._happened(Pivoted(domain.UUIDString(), disk, path))
 
     def listen(self) -> None:
         """Have libvirtd send I/O errors."""

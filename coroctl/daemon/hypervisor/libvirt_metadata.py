@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.daemon.hypervisor.definition import CHECKPOINT, SNAPSHOT, Record, parsed
+from coroctl.daemon.hypervisor.interface import HypervisorError
 from coroctl.daemon.hypervisor.libvirt_session import library
 
 if TYPE_CHECKING:
@@ -24,17 +25,36 @@ class Metadata(NamedTuple):
     records: tuple[Record, ...]
     saved: bool
     """The VM has a managed save: its memory is in a file on this node."""
+    process: str = ""
+    """libvirt's ID of the VM's process; empty if it has none."""
+    transient: bool = False
 
 
-def read(session: Session, uuid: str) -> Metadata | None:
+def read(session: Session, uuid: str, *, with_records: bool = True) -> Metadata | None:
     """Return what libvirt has of a VM; None if it does not know the VM."""
-    domain = session.find(uuid)
-    if domain is None:
-        return None
     virt = library()
-    live_xml = domain.XMLDesc(virt.VIR_DOMAIN_XML_SECURE)
-    xml = domain.XMLDesc(virt.VIR_DOMAIN_XML_SECURE | virt.VIR_DOMAIN_XML_INACTIVE)
-    return Metadata(uuid, xml, live_xml, _records(domain), bool(domain.hasManagedSaveImage()))
+    try:
+        domain = session.need(uuid)
+        # A VM that is defined or undefined between these calls must not pass off its old definition as a new one.
+        was_persistent = domain.isPersistent()
+        live_xml = domain.XMLDesc(virt.VIR_DOMAIN_XML_SECURE)
+        xml = domain.XMLDesc(virt.VIR_DOMAIN_XML_SECURE | virt.VIR_DOMAIN_XML_INACTIVE)
+        transient = not (was_persistent and domain.isPersistent())
+        records = _records(domain) if with_records else ()
+        saved = bool(domain.hasManagedSaveImage())
+    except virt.libvirtError as error:
+        if error.get_error_code() == virt.VIR_ERR_NO_DOMAIN:
+            return None
+        raise
+    return Metadata(uuid, xml, live_xml, records, saved, parsed(live_xml).get("id", ""), transient)
+
+
+def replace_definition(former: Metadata, xml: str, session: Session, uuid: str) -> None:
+    """Define the VM anew. Raises HypervisorError if it has changed since `former`, for that change would be lost."""
+    found = read(session, uuid, with_records=False)
+    if found is None or (found.xml, found.live_xml) != (former.xml, former.live_xml):
+        raise HypervisorError("its definition has just been changed")
+    session.define(xml)
 
 
 def _records(domain: Any) -> tuple[Record, ...]:

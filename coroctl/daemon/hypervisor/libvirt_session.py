@@ -10,11 +10,10 @@ import contextlib
 import sys
 import threading
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 
-from coroctl.daemon.hypervisor.definition import parsed
 from coroctl.daemon.hypervisor.interface import MIGRATED, Domain, HypervisorAway, HypervisorError, Route, State
 from coroctl.daemon.hypervisor.libvirt_incidents import IncidentListener
 from coroctl.daemon.programs.child import Program, run_blocking
@@ -87,9 +86,15 @@ class Session:
             self._connection.registerCloseCallback(self._closed, None)
             self._connection.setKeepAlive(KEEPALIVE_S, KEEPALIVE_TIMES)
         self.incidents = IncidentListener(self._virt, self._connection, happened, flooded)
-        lifecycle = self._virt.VIR_DOMAIN_EVENT_ID_LIFECYCLE
-        self._callback = self._connection.domainEventRegisterAny(None, lifecycle, self._heard, None)
+        listeners = {
+            self._virt.VIR_DOMAIN_EVENT_ID_LIFECYCLE: self._heard,
+            self._virt.VIR_DOMAIN_EVENT_ID_BLOCK_JOB: self.incidents.note_job_path,
+            self._virt.VIR_DOMAIN_EVENT_ID_BLOCK_JOB_2: self.incidents.report_pivot,
+        }
+        self._callbacks: list[int] = []
         try:
+            for kind, listener in listeners.items():
+                self._callbacks.append(self._connection.domainEventRegisterAny(None, kind, listener, None))
             self.incidents.listen()
         except self._virt.libvirtError:
             self.close()
@@ -130,8 +135,8 @@ class Session:
 
     def close(self) -> None:
         """End the connection once no call uses it. Callbacks would keep it open, so they are removed first."""
-        ends = (
-            lambda: self._connection.domainEventDeregisterAny(self._callback),
+        ends: tuple[Callable[[], object], ...] = (
+            *(partial(self._connection.domainEventDeregisterAny, callback) for callback in self._callbacks),
             self.incidents.close,
             self._connection.unregisterCloseCallback,
             self._close_when_unused,
@@ -242,12 +247,11 @@ class Session:
         with self.kept_open() as connection:
             connection.defineXML(xml)
 
-    def make_persistent(self, uuid: str, xml: str = "") -> None:
-        """Define a transient VM, by default as it is running. So is a renamed one: libvirt would refuse the XML."""
+    def make_persistent(self, uuid: str, xml: str) -> None:
+        """Define the VM if it is still transient."""
         domain = self.find(uuid)
         if domain is not None and not domain.isPersistent():
-            fits = bool(xml) and parsed(xml).findtext("name") == domain.name()
-            self.define(xml if fits else self.xml(uuid))
+            self.define(xml)
 
     def undefine(self, uuid: str) -> None:
         self._departed.pop(uuid, None)

@@ -11,8 +11,9 @@ import contextlib
 from typing import TYPE_CHECKING, assert_never
 
 from coroctl.daemon.hypervisor import disk_errors, libvirt_jobs, vm_stops
+from coroctl.daemon.hypervisor import interface as hypervisor
 from coroctl.daemon.hypervisor.autostart import AutostartGuard
-from coroctl.daemon.hypervisor.definition import size_mib, xml_of
+from coroctl.daemon.hypervisor.definition import size_mib
 from coroctl.daemon.hypervisor.definition_store import DefinitionStore
 from coroctl.daemon.hypervisor.interface import (
     MIGRATED,
@@ -23,13 +24,16 @@ from coroctl.daemon.hypervisor.interface import (
     HypervisorError,
     HypervisorEvent,
     HypervisorUnknown,
+    Pivoted,
     Route,
     State,
     Stopped,
 )
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
 from coroctl.daemon.hypervisor.passing_notices import PassingNotices
+from coroctl.daemon.hypervisor.vm_files import VmFiles
 from coroctl.daemon.hypervisor.vm_watch import VmWatch
+from coroctl.daemon.hypervisor.wrong_images import ArchiveWatch
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
 from coroctl.decision.vms.actions import Command, VmCommand
@@ -41,9 +45,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from coroctl.daemon.event_log.entries import Note
-    from coroctl.daemon.hypervisor import interface as hypervisor
     from coroctl.daemon.hypervisor.definition_store import Reading
     from coroctl.daemon.hypervisor.interface import Incident, Vm
+    from coroctl.decision.vms.inventory import Inventory
     from coroctl.model import NodeId
 
 AGAIN_S = 1.0
@@ -119,6 +123,7 @@ class NodeHypervisor:
         self._store = DefinitionStore(self._driver, folder, note)
         self._watch = VmWatch(self._driver, self._store, self._tell)
         self._definitions = self._watch.definitions
+        self._archives = ArchiveWatch(VmFiles(folder), self._tell)
         self._notices = PassingNotices(self._tell)
         self._stops = vm_stops.VmStops(self._own_name, note, self._notices, asyncio.get_running_loop().time)
         self._told_domains: events.Hypervisor | events.HypervisorGone | None = None
@@ -141,6 +146,7 @@ class NodeHypervisor:
         if not self._begun:
             self._begun = True
             self._driver.begin(self._happened)
+            self._commands.begin(self._archives.follow())
 
     def give(self, command: Command) -> None:
         """Begin a command. Ends in Done or Failed, after earlier commands about the same VM."""
@@ -152,6 +158,8 @@ class NodeHypervisor:
         Of a VM that is not managed yet only the XML is read; the rest follows its adoption as a change (M7).
         """
         named = await self._driver.named(name)
+        if named is None and (vanished := self._vanished().get(name)) is not None:
+            return DomainRead(0, vanished, vanished.definition, vanished.memory_mib)
         if named is None:
             raise HypervisorError(f"read {name}: is not defined here")
         if not self._is_managed(named):
@@ -197,9 +205,14 @@ class NodeHypervisor:
         self._watch.set_inventory(vms)
         self._find_own()
 
+    def follow_inventory(self, inventory: Inventory, node: NodeId, *, is_replaced: bool) -> None:
+        """Set the inventory by which recoveries from `node`, this one, are judged; see `RecoveryJudge.follow`."""
+        self._store.recoveries.follow(inventory, node, is_replaced=is_replaced)
+
     def _find_own(self) -> None:
         self._own = {vm.uuid: vm for name in self._managed if (vm := self._vms.get(name)) is not None}
         self._autostart.switch_off(self._domains(), self._own)
+        asyncio.get_running_loop().call_soon(self._tell)  # not at once: the VM core is in a step
 
     def _own_name(self, uuid: str) -> str | None:
         return self._own[uuid].name if uuid in self._own else None
@@ -228,17 +241,21 @@ class NodeHypervisor:
                     self._note("hypervisor", machines=len(domains), free_mib=free_mib)
                 self._stops.shown(domains, after_outage=isinstance(before, Gone))
                 self._autostart.switch_off(domains, self._own)
-                self._read_changed(set(domains) ^ set(before.domains if isinstance(before, DomainList) else ()))
+                for changed in set(domains) ^ set(before.domains if isinstance(before, DomainList) else ()):
+                    self._read_soon(changed.uuid)
         self._tell()
 
-    def _read_changed(self, changed: set[hypervisor.Domain]) -> None:
-        for shown in changed:
-            if (name := self._own_name(shown.uuid)) is not None:
-                self._definitions.read_soon(name)
+    def _read_soon(self, uuid: str) -> None:
+        if (name := self._own_name(uuid)) is not None:
+            self._definitions.read_soon(name)
 
     def _happened(self, incident: Incident) -> None:
         if isinstance(incident, Stopped):
             self._stops.stopped(incident)
+        elif isinstance(incident, Pivoted):
+            self._store.disks.take_pivot(incident)
+            self._read_soon(incident.uuid)
+            self._tell()
         elif (name := self._own_name(incident.uuid)) is not None:
             disk_errors.warn(name, incident, self._notices, self._note)
 
@@ -255,11 +272,12 @@ class NodeHypervisor:
         domains: events.Hypervisor | events.HypervisorGone = events.HypervisorGone()
         if isinstance(self._last, DomainList):
             described = tuple(domain(shown, self._reading(shown)) for shown in self._last.domains)
-            domains = events.Hypervisor(described, self._last.free_mib)
+            domains = events.Hypervisor((*described, *self._vanished().values()), self._last.free_mib)
         if domains != self._told_domains:
             self._told_domains = domains
             self._post_event(domains)
-        warnings = (*self._stuck(), *self._autostart.warnings(), *self._notices.of(self._own), *self._watch.warnings())
+        urgent = (*self._archives.warnings(self._vms), *self._autostart.warnings(), *self._stuck())
+        warnings = (*urgent, *self._notices.of(self._own), *self._watch.warnings())
         inspection = events.Inspected(warnings, self._watch.lacking)
         if inspection != self._told_inspection:
             self._told_inspection = inspection
@@ -267,6 +285,18 @@ class NodeHypervisor:
 
     def _reading(self, shown: hypervisor.Domain) -> Reading | None:
         return self._definitions.readings.get(shown.name) if self._is_managed(shown) else None
+
+    def _vanished(self) -> dict[str, Domain]:
+        """Return the VMs that ended while they were undefined, on disks that the inventory does not have yet, by name.
+
+        The VM core sees them as off and transient, and so has their definitions stored (M7), although libvirt has none.
+        """
+        if not isinstance(self._last, DomainList):
+            return {}
+        return {
+            vm.name: domain(hypervisor.Domain(vm.name, vm.uuid, State.OFF, transient=True), reading)
+            for vm, reading in self._definitions.recall_vanished(self._last.domains, self._vms.values())
+        }
 
     def _stuck(self) -> list[Notice]:
         return [
@@ -337,7 +367,7 @@ class NodeHypervisor:
     async def _stop(self, vm: ManagedVm) -> None:
         withdrawn = asyncio.Event()
         self._stopping[vm.name] = withdrawn
-        await self._store.make_persistent(vm, xml_of(vm.xml))
+        await self._store.make_persistent(vm)
         await self._driver.stop(vm, self._stop_s(), withdrawn.is_set)
         if await self._settled(vm) is not State.OFF:
             raise HypervisorError(f"stop {vm.name}: a start of it was under way, and has succeeded")
@@ -354,12 +384,13 @@ class NodeHypervisor:
     async def _destroy(self, vm: ManagedVm) -> None:
         before = self._shown(vm)
         with contextlib.suppress(HypervisorError):  # nothing may keep a VM running that another node owns
-            await self._store.make_persistent(vm)
+            await self._store.make_persistent(vm._replace(xml=""))  # The archive is to have this copy's own XML.
         await self._driver.destroy(vm)
         # A paused or stopped copy is the usual remainder of a move or a recovery. A running one may have written.
         if before is not None and before.state is State.RUNNING:
             self._note("machine-copy-powered-off", machine=vm.name)
         await self._store.remove(vm)
+        await self._archives.look()
         self._definitions.forget(vm.name)
 
     async def _undefine(self, vm: ManagedVm) -> None:
@@ -370,7 +401,7 @@ class NodeHypervisor:
         await self._store.remove(vm)
         if await self._settled(vm) is not State.OFF:
             # It is transient now, and would lose its TPM state when it stops.
-            await self._store.make_persistent(vm)
+            await self._store.make_persistent(vm._replace(xml=""))
             raise started
         self._definitions.forget(vm.name)
 
@@ -384,7 +415,7 @@ class NodeHypervisor:
         if vm.seen is Seen.LEFT:
             with contextlib.suppress(HypervisorError, HypervisorUnknown):
                 # Without --persistent, virsh migrate leaves the definition behind.
-                await self._store.make_persistent(vm, xml_of(vm.xml))
+                await self._store.make_persistent(vm)
                 # qemu writes the NVRAM only now. What was read before must not replace the inventory's copy.
                 await self._refresh(vm)
 

@@ -142,14 +142,16 @@ class VmCoreLoop:
         vms = self.state.replica.inventory.vms
         self.state, asked = core.step(self.state, given)
         if self.state.replica.inventory.vms is not vms:
-            self._show_vms(self.state.replica.inventory, given.facts)
+            logged = (action.event for action in asked if isinstance(action, actions.Log))
+            self._show_vms(self.state.replica.inventory, given.facts, is_replaced=actions.LogEvent.SNAPSHOT in logged)
         absences(self.state, given.facts, self._shown, now / SECOND)  # They begin whether or not a client is looking.
         for action in asked:
             self._perform(action)
 
-    def _show_vms(self, inventory: Inventory, facts: Facts) -> None:
+    def _show_vms(self, inventory: Inventory, facts: Facts, *, is_replaced: bool = False) -> None:
         """Tell the hypervisor which VMs it may have to start. A witness starts none, even if it has libvirt."""
         self._adapters.hypervisor.knows({} if facts.is_witness(self._node) else inventory.vms)
+        self._adapters.hypervisor.follow_inventory(inventory, self._node, is_replaced=is_replaced)
 
     def known(self) -> Known | None:
         """Return the state and its facts, for people and for checks; None before `begin`."""

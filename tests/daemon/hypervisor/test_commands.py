@@ -37,10 +37,8 @@ class CutOff:
     async def look(self, *_: object) -> None:
         """It tells nothing of definitions."""
 
-    async def read(self, *_: object) -> tuple[None, None]:
-        return None, None
-
     change = look
+    read = look
     named = look
 
     async def migrate(self, _vm: ManagedVm, _route: Route) -> None:

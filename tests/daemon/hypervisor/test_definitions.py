@@ -10,12 +10,12 @@ import pytest
 
 from coroctl.daemon.hypervisor import portability, state_files
 from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text, packed, parsed
-from coroctl.daemon.hypervisor.definition_store import VmFiles
 from coroctl.daemon.hypervisor.disks import hot_plugged_disks
 from coroctl.daemon.hypervisor.interface import HypervisorError
 from coroctl.daemon.hypervisor.libvirt_errors import translate
 from coroctl.daemon.hypervisor.libvirt_metadata import Metadata
 from coroctl.daemon.hypervisor.state_files import StatePath
+from coroctl.daemon.hypervisor.vm_files import VmFiles
 
 if TYPE_CHECKING:
     from pathlib import Path

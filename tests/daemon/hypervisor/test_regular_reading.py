@@ -41,11 +41,11 @@ def warnings(received):
     return [notice.text for notice in inspections[-1].warnings] if inspections else []
 
 
-async def come_to_rest(side, received, name="vm1"):
+async def come_to_rest(side, received, name="vm1", managed_as="vm1"):
     """Wait until the readings that the last command has caused are over."""
     await received.until(lambda: name in shown(received))
     async with asyncio.timeout(100):
-        while side._definitions._reading or "vm1" not in side._definitions._due or side._driver._stale:
+        while side._definitions._reading or managed_as not in side._definitions._due or side._driver._stale:
             await side._driver.look("wait", lambda _: None)
 
 

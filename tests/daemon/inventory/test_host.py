@@ -144,9 +144,9 @@ class House:
     async def carry_out(self, step: Step, _before: int) -> None:
         await self.host.carry_out(step)
 
-    def ignored(self, *_: Any) -> None: ...
+    def ignored(self, *_: Any, **__: Any) -> None: ...
 
-    begin = catch_up = knows = manages = send_heartbeat = repeated = ignored
+    begin = catch_up = knows = manages = follow_inventory = send_heartbeat = repeated = ignored
     write_run = logged = alarm_raised = configured = failed = file_failed = ignored
 
 

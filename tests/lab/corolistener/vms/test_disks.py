@@ -315,6 +315,37 @@ def test_an_edit_that_the_inventory_never_got_is_kept_in_a_file(vm_cluster: VmCl
     assert "too late" in lab.run(victim, "tar", "-xOf", line.partition("file=")[2].split()[0], "domain.xml")
 
 
+@VARIANT
+def test_a_recovery_that_has_missed_a_snapshot_is_a_warning_until_the_archive_is_deleted(vm_cluster: VmCluster) -> None:
+    vm = Vm(vm_cluster, "vm2")
+    lab = vm_cluster.lab
+    victim = vm.node()
+    witness = vm.other_node()
+    lab.freeze(victim, "corolistener")
+    lab.run(victim, "virsh", "snapshot-create-as", "vm2", "missed", "--disk-only", "--no-metadata")
+    lab.kill(victim)
+    vm_cluster.wait_elsewhere(("vm2",), victim)
+    lab.start(victim)
+    warning = re.compile(r"outdated disk image; .* in (\S+), then delete that file")
+    archive = until(lambda: warning.search(alarms(vm_cluster, witness)), 90, "a warning")[1]
+    assert "vm2.missed" in lab.run(victim, "tar", "-xOf", archive, "domain.xml")
+    lab.run(victim, "rm", archive)
+    lab.until(lambda: not warning.search(alarms(vm_cluster, witness)), 60, "the warning to end")
+
+
+@VARIANT
+def test_a_guest_that_ends_right_after_a_blockcopy_comes_back_on_the_copy(vm_cluster: VmCluster) -> None:
+    vm = Vm(vm_cluster, "vm2")
+    node = vm.node()
+    written = vm.log_beyond(b"")
+    vm.shell(f"virsh 'undefine vm2; blockcopy vm2 hda {SHARED}/copy.qcow2 --wait --pivot; destroy vm2'")
+    lab = vm_cluster.lab
+    lab.until(lambda: "copy.qcow2" in lab.run(node, "coroctl", "inventory", "export"), 60, "the copy to be stored")
+    assert vm_cluster.order("vm", "start", "vm2")
+    vm.must_use({"hda": "copy.qcow2"})
+    vm.must_have_kept(written)
+
+
 @pytest.mark.slow
 def test_a_vm_that_is_off_is_defined_on_the_node_that_it_moves_to(vm_cluster: VmCluster) -> None:
     lab = vm_cluster.lab
