@@ -25,7 +25,7 @@ PARTS = {
     "failover": "power failures and switchovers under the lab's checker, and what an idle daemon costs",
     "lifetime": "how late the kernel removes an address whose lifetime has ended",
     "recovery": "the recovery of 5,000 VMs",
-    "start_check": "the CPU time for checking that 100 VMs could start on a node",
+    "start_check": "the CPU time that 100 VMs cost their owner and a standby",
     "forecast": "a forecast for 16 nodes and 500 VMs",
     "forecast_lab": "forecasts for random states of a lab, beside what really happens",
     "inventory": "an inventory of 5,000 VMs",

@@ -1,4 +1,5 @@
-"""What it costs a node to keep checking whether it could start 100 VMs of another node; a part of ``make bench``.
+"""What 100 VMs cost a standby, which checks that it could start them, and their owner, which also keeps reading them;
+this is a part of ``make bench``.
 
 The CPU time is that of corolistener, libvirtd and systemd, each with the children that it has reaped, and so includes
 qemu-img. Every image and definition is checked anew once in `RECHECK_S`; that is provoked, and spread over this time.
@@ -8,9 +9,11 @@ from __future__ import annotations
 
 import json
 import os
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from coroctl.daemon.hypervisor.lane import RECHECK_S
+from coroctl.daemon.hypervisor.libvirt_driver import READ_S
 from coroctl.errors import LabError
 from coroctl.lab import lifecycle as labs
 from coroctl.lab.host.processes import this_process
@@ -19,8 +22,10 @@ from coroctl.lab.vms.vms import SHARED
 from tests.lab.lab import Lab
 
 VMS = 100
-WINDOW_S = 60
-OWNER, STANDBY = "node1", "node2"
+WINDOW_S = READ_S
+"""Each window has one regular reading of every VM."""
+OWNER = "node1"
+STANDBY = "node2"
 PROCESSES = ("corolistener", "libvirtd", "systemd and qemu-img")
 
 DEFINE = f"""
@@ -69,12 +74,21 @@ def table() -> list[tuple[str, str, str, str]]:
         labs.down(name)
     if warnings := [alarm["text"] for alarm in alarms if alarm["code"] == "machines.warning"]:
         raise LabError(f"a check that fails says nothing about the cost of one that passes: {warnings[0]}")
+    return [
+        *_rows(f"checking that {VMS} VMs could start", without[STANDBY], steady[STANDBY], changed[STANDBY]),
+        *_rows(f"owning, reading and checking {VMS} VMs", without[OWNER], steady[OWNER], changed[OWNER]),
+    ]
+
+
+def _rows(
+    what: str, without: list[float], steady: list[float], changed: list[float]
+) -> list[tuple[str, str, str, str]]:
     rounds = [100 * (after - before) / WINDOW_S for before, after in zip(without, steady, strict=True)]
     full_s = [after - before for before, after in zip(steady, changed, strict=True)]
     shares = [share + 100 * seconds / RECHECK_S for share, seconds in zip(rounds, full_s, strict=True)]
     parts = ", ".join(f"{process} {share:.2f} %" for process, share in zip(PROCESSES, shares, strict=True))
     return [
-        (f"checking that {VMS} VMs could start", f"{sum(shares):.2f} % of a core", parts, "under 2 %"),
+        (what, f"{sum(shares):.2f} % of a core", parts, "under 2 %"),
         ("of that, the rounds in which nothing has changed", f"{sum(rounds):.2f} % of a core", "", ""),
         ("opening all images and trying all definitions once", f"{sum(full_s):.1f} s of CPU", "", ""),
     ]
@@ -84,8 +98,13 @@ def _adopted(lab: Lab, name: str) -> bool:
     return lab.ask(OWNER, "coroctl", "vm", "adopt", name, OWNER, "--yes").returncode == 0
 
 
-def _cpu_s(lab: Lab, seconds: float, script: str = "true") -> list[float]:
-    """Run the script on the standby, and return the CPU time of each of `PROCESSES` in the seconds after it."""
-    pids = lab.run(STANDBY, "systemctl", "show", "--value", "-p", "MainPID", "corolistener", "libvirtd").split()
-    output = lab.run(STANDBY, "python3", "-c", PROBE, str(seconds), script, *pids, "1", timeout_s=seconds + 60)
-    return [float(word) for word in output.split()]
+def _cpu_s(lab: Lab, seconds: float, script: str = "true") -> dict[str, list[float]]:
+    """Run the script on both nodes, and return the CPU time of each of their `PROCESSES` in the seconds after it."""
+
+    def measure(node: str) -> list[float]:
+        pids = lab.run(node, "systemctl", "show", "--value", "-p", "MainPID", "corolistener", "libvirtd").split()
+        output = lab.run(node, "python3", "-c", PROBE, str(seconds), script, *pids, "1", timeout_s=seconds + 60)
+        return [float(word) for word in output.split()]
+
+    with ThreadPoolExecutor() as pool:
+        return dict(zip((OWNER, STANDBY), pool.map(measure, (OWNER, STANDBY)), strict=True))
