@@ -9,7 +9,7 @@ from __future__ import annotations
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.analysis.takeover import MAY_NOT_SERVE, may_fence, obstacles
+from coroctl.analysis.takeover import MAY_NOT_SERVE, can_store_inventory, may_fence, obstacles
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.forecast import SENTENCES, Note, sentence
 from coroctl.model import NodeStatus, ReplicaHealth, Stale, rank
@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from coroctl.model import Manager, Mastership, Node, NodeId, Snapshot
 
 _FOLLOWS: Final = (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)
+_AFTER_FAILOVER: Final = ("commits-wait", "vms-wait-for-confirmation", "vms-stranded", "vm-not-stored")
+"""The reasons that do not keep another node from becoming master."""
 
 
 class Serving(NamedTuple):
@@ -102,7 +104,7 @@ def fails_over(snapshot: Snapshot) -> bool:
     if snapshot.master is None or not snapshot.quorate:
         return False
     reasons = found.fatal.get(snapshot.master, ())
-    return all(why.code in ("commits-wait", "vms-wait-for-confirmation", "vms-stranded") for why in reasons)
+    return all(why.code in _AFTER_FAILOVER for why in reasons)
 
 
 def serving_now(snapshot: Snapshot) -> Serving | None:
@@ -284,6 +286,19 @@ def _of_inventory(snapshot: Snapshot, serving: Serving) -> Iterator[tuple[NodeId
     votes, needed = _inventory_votes(snapshot, serving.weights, serving.voters)
     if sum(votes.values()) - votes.get(serving.master, 0) < needed:
         yield serving.master, Note("vm-no-inventory")
+    # A replica that is reachable and cannot store is passed over only if a majority can (I4).
+    storing = _storing_votes(snapshot, votes)
+    _, majority = _lease_votes(serving)
+    for node in snapshot.nodes:
+        is_held_up = bool(votes.keys() - storing.keys() - {node.nodeid})
+        if is_held_up and not node.witness and sum(storing.values()) - storing.get(node.nodeid, 0) < majority:
+            yield node.nodeid, Note("vm-not-stored")
+
+
+def _storing_votes(snapshot: Snapshot, votes: Mapping[NodeId, int]) -> dict[NodeId, int]:
+    """Return the votes of those of these replicas that can store the VM inventory."""
+    present = (node for node in snapshot.nodes if node.nodeid in votes)
+    return {node.nodeid: votes[node.nodeid] for node in present if can_store_inventory(snapshot, node)}
 
 
 def _inventory_votes(
@@ -332,6 +347,8 @@ def _spares(snapshot: Snapshot, serving: Serving) -> Iterator[int]:
     votes, needed = _inventory_votes(snapshot, serving.weights, serving.voters)
     if needed:
         yield spare(votes.values(), sum(votes.values()), needed)
+    if (storing := _storing_votes(snapshot, votes)) != votes:
+        yield spare(storing.values(), sum(storing.values()), majority)
     successors = _successors(snapshot, serving)
     yield len(list(takewhile(lambda node: not obstacles(snapshot, node, MAY_NOT_SERVE), successors)))
     if snapshot.vm_summary is not None and snapshot.vm_summary.can_lose is not None:

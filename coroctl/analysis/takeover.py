@@ -85,6 +85,11 @@ def alarms_of(snapshot: Snapshot, node: Node) -> dict[str, Trouble]:
     return {trouble.code: trouble for trouble in (*own, *node.alarms)}
 
 
+def can_store_inventory(snapshot: Snapshot, node: Node) -> bool:
+    """Return False if the node warns that it could not write its replica of the VM inventory, or even a vote."""
+    return alarms_of(snapshot, node).keys().isdisjoint({"REPLICA_DISK", "VOTE_DISK", "STORE"})
+
+
 def may_fence(snapshot: Snapshot, caller: Node | None, target: NodeId) -> bool:
     """Return False if the node that would call the agent warns of its fence_conf, or of the target's device."""
     alarms = alarms_of(snapshot, caller) if caller else {}

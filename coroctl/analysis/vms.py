@@ -60,6 +60,10 @@ class VmView(NamedTuple):
     node_silent: bool = False
     """Whether its node is still a member, but that node's daemon is not heard; `seen` is then its last report."""
     node_suspended: bool = False
+    node_stopped: bool = False
+    """Whether its node's daemon has announced its stop, after which that node is not fenced (M5)."""
+    deleted: bool = False
+    """Whether its node reports that it was undefined with virsh, and has no process."""
 
     @property
     def state(self) -> str:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from coroctl.changes import ChangeKind
 from coroctl.control.vm_answers import with_names
 from coroctl.control.vm_progress import NAMED, VmProgress, is_up
-from coroctl.decision.vms.types import NOTICES_MAX
+from coroctl.decision.vms.types import NOTICES_MAX, WAITS
 from coroctl.words import listed
 
 if TYPE_CHECKING:
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from coroctl.analysis.vms import VmList, VmView
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
-    from coroctl.model import NodeId
+    from coroctl.model import NodeId, VmNotice
 
 EXPLAINED = 3
 """The most VMs whose state or failure a report describes. It only names the others."""
@@ -130,7 +130,7 @@ class VmPowerProgress(VmProgress):
         if vm.node is not None:
             return ""
         what = f"{vm.name} is off, but no node has it defined" if self._is_stop else f"{vm.name} does not run"
-        waits = [notice for notice in self._latest.notices if notice.unplaced or notice.retry_s]
+        waits = [notice for notice in self._latest.notices if _is_failure(notice)]
         if why := next((notice.text for notice in waits if notice.machine == vm.name), ""):
             return f"{what}: {with_names(why, self._names)}"
         # The master's heartbeats have no room for further reasons.
@@ -144,6 +144,11 @@ class VmPowerProgress(VmProgress):
         if vm.stopping and vm.node is not None and (vm.seen, vm.seen_on) == ("running", vm.node):
             return f"{self._node(vm.node)} is asked to shut it down"
         return super()._state(vm)
+
+
+def _is_failure(notice: VmNotice) -> bool:
+    """Return True if the notice says why no node could start or define its VM. A mere wait may end at any moment."""
+    return (notice.unplaced or bool(notice.retry_s)) and not notice.text.startswith(WAITS)
 
 
 def _summary(sentences: Mapping[str, str]) -> str:

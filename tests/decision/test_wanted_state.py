@@ -9,8 +9,7 @@ import pytest
 from coroctl.daemon.inventory import json_rows
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import ChangeKind, Verdict
-from coroctl.decision.vms.actions import Alarm, Answer, Command, Log, LogEvent, RaiseAlarm, VmCommand
-from coroctl.decision.vms.core import Start, boot
+from coroctl.decision.vms.actions import Answer, Command, Log, LogEvent, RaiseAlarm, VmCommand
 from coroctl.decision.vms.events import Done, Failed, Hypervisor, Leaving, Tick, VmRequest
 from coroctl.decision.vms.node.dormant import is_dormant
 from coroctl.decision.vms.node.undefined_vms import UNDEFINED
@@ -179,17 +178,6 @@ def test_a_pause_does_not_wait_for_a_guest_that_is_being_shut_down():
     holder.is_suspended = True
     holder.feed(Tick())
     assert commands(holder) == [VmCommand.STOP, VmCommand.PAUSE]
-
-
-def test_an_inventory_that_was_set_aside_is_an_alarm_until_there_is_another():
-    holder = Holder()
-    with_inventory = holder.vm_state.replica
-    holder.vm_state = boot(Start(ME, set_aside="/somewhere"))
-    holder.feed(Tick())
-    assert holder.vm_state.alarms == {(Alarm.SET_ASIDE, "/somewhere")}
-    holder.vm_state = holder.vm_state._replace(replica=with_inventory)
-    holder.feed(Tick())
-    assert not holder.vm_state.alarms
 
 
 @pytest.mark.parametrize("kind", [ChangeKind.VM_STOP, ChangeKind.VM_START])

@@ -1,6 +1,7 @@
 """Pairs of ordinary faults that are never repaired, each while a record is in flight.
 
 A master must serve wherever the margin promised one before the second fault, and the role must then stay put.
+A VM must run wherever the forecast promised it, whether or not a master serves.
 """
 
 from __future__ import annotations
@@ -10,11 +11,12 @@ from enum import Enum
 from itertools import product
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.decision.vms.types import Seen
 from coroctl.sim.clock import SECOND
 from tests.schedules import faults
 from tests.schedules.scenario import build, fault_of, parse
 from tests.simulator.health import master_of
-from tests.simulator.margin import promises_master_without
+from tests.simulator.margin import forecast_loss, promises_master_without
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -119,6 +121,11 @@ def outcomes(setup: str, first: Failure, *, failback: bool) -> dict[Failure | No
     return {None: outcome} | {second: pickle.loads(saved).suffer(second) for second in second_failures(setup)}  # noqa: S301
 
 
+def begin_for_ever(cluster: Cluster, commands: str) -> None:
+    for command in commands.split(";"):
+        faults.begin(cluster, fault_of(["0", *command.split(), f"for={FOR_EVER_S}"]))
+
+
 class Run:
     def __init__(self, setup: str, *, failback: bool) -> None:
         options = f"{SETUPS[setup]} failback={'on' if failback else 'off'} failback_delay=0"
@@ -151,8 +158,7 @@ class Run:
             database.write_in_flight(master, [] if failure.reached == NOBODY else [places[failure.reached]])
         victim = places[failure.place]
         self._struck.append((failure, victim))
-        for command in COMMANDS[failure.fault].format(node=victim.node, master=master.node).split(";"):
-            faults.begin(self.cluster, fault_of(["0", *command.split(), f"for={FOR_EVER_S}"]))
+        begin_for_ever(self.cluster, COMMANDS[failure.fault].format(node=victim.node, master=master.node))
 
     def _having(self, fault: str, places: tuple[str, ...] = PLACES) -> list[Node]:
         return [victim for failure, victim in self._struck if failure.fault == fault and failure.place in places]
@@ -185,3 +191,98 @@ class Run:
         if master in self._having("firewall", PLACES if has_one_standby else (BETTER, WORSE)):
             return Outcome.FILTERED
         return Outcome.NO_MASTER
+
+
+# With VMs
+
+VM_SETUPS = {
+    "agent": "nodes=3 prios=30,20,10 replicas=3 fencing=agent",
+    "watchdog": "nodes=3 prios=30,20,10 replicas=3 fencing=watchdog watchdog=10",
+    "witness": "nodes=3 prios=0,30,20 witness=1 replicas=2 fencing=agent",
+    "database": "nodes=3 prios=30,20,10 replicas=3 sync=1 vms fencing=agent",
+    "five": "nodes=5 prios=50,40,30,20,10 replicas=5 fencing=agent",
+}
+OF_A_VM_HOST = {"ping-target": "ping {node}", "libvirtd": "libvirtd-stops {node}"}
+VM_COMMANDS = COMMANDS | OF_A_VM_HOST
+STANDBYS = "standbys"
+"""As a place: every host but the master."""
+OF_ALL_STANDBYS = ("service", "node-check", "uplink", "suspended", "priority-0", "ping-target", "disk-full")
+LOSSES = ("power", "network")
+"""The second faults, since a forecast is about the loss of a node."""
+RECOVERY_S = 90
+"""This is longer than a missing node gets to boot, and than a watchdog needs."""
+
+
+class VmOutcome(NamedTuple):
+    promised: dict[str, int]
+    """The node on which the forecast promised each VM."""
+    recovered: int
+    """How many of these had to change their node."""
+    wrong: list[str]
+
+
+def first_vm_failures(setup: str) -> Iterator[Failure]:
+    for place in PLACES:
+        is_witness = setup == "witness" and place == WORSE
+        for fault in OF_ANY_NODE if is_witness else VM_COMMANDS:
+            if setup == "database" or fault not in OF_A_COPY:
+                yield Failure(fault, place)
+    yield from (Failure(fault, STANDBYS) for fault in OF_ALL_STANDBYS)
+
+
+def vm_outcomes(setup: str, first: Failure) -> dict[Failure, VmOutcome]:
+    """Return the outcome of each node's loss after this failure. Places are those before the first failure."""
+    run = VmRun(setup)
+    run.strike(first)
+    run.cluster.run(RECOVERY_S * SECOND)
+    saved = pickle.dumps(run)
+    seconds = (Failure(fault, place) for fault, place in product(LOSSES, PLACES))
+    return {second: pickle.loads(saved).lose(second) for second in seconds}  # noqa: S301
+
+
+class VmRun:
+    """A cluster with one managed VM on each host."""
+
+    def __init__(self, setup: str) -> None:
+        self.cluster: Cluster = build(parse(f"cluster lease=4000 heartbeat=1000 {VM_SETUPS[setup]}"))
+        self.cluster.has_wire = False  # Its ciphers cannot be pickled.
+        self.cluster.run(START_S * SECOND)
+        ranked = sorted(self.cluster.template.members, key=lambda member: -member.prio)
+        hosts = [member.node for member in ranked if not member.witness]
+        self._places = {MASTER: hosts[:1], BETTER: hosts[1:2], WORSE: [ranked[-1].node], STANDBYS: hosts[1:]}
+        for node in hosts:
+            begin_for_ever(self.cluster, f"guest {node} vm{node}; ask {hosts[0]} MACHINE_ADOPT {node} vm{node}")
+        self.cluster.run(START_S * SECOND)
+        assert len(self._find_running()) == len(hosts)
+
+    def strike(self, failure: Failure) -> None:
+        for node in self._places[failure.place]:
+            master = self._places[MASTER][0]
+            begin_for_ever(self.cluster, VM_COMMANDS[failure.fault].format(node=node, master=master))
+            self.cluster.run(SECOND)
+
+    def lose(self, failure: Failure) -> VmOutcome:
+        """Ask for the forecast of a node's loss, let it happen, and compare."""
+        viewer = self.cluster.holder()
+        [node] = self._places[failure.place]
+        if viewer is None or node not in viewer.state.environment.members:
+            return VmOutcome({}, 0, [])
+        before = self._find_running()
+        moves = {move.name: move.target for move in forecast_loss(viewer, node).moves}
+        # A VM on a node that is cut off already may run on, but no forecast speaks of it.
+        known = {name: host for name, host in before.items() if host in viewer.state.environment.members}
+        promised = {name: host for name, host in (known | moves).items() if host is not None}
+        self.strike(failure)
+        self.cluster.run(RECOVERY_S * SECOND)
+        after = self._find_running()
+        wrong = [f"{name} is not running on node {host}" for name, host in promised.items() if after.get(name) != host]
+        recovered = sum(before.get(name) != host for name, host in promised.items())
+        return VmOutcome(promised, recovered, wrong + list(map(str, self.cluster.checker.violations)))
+
+    def _find_running(self) -> dict[str, int]:
+        return {
+            name: node
+            for node, sim_node in self.cluster.sim_nodes.items()
+            for name, vm in sim_node.vm_core.hypervisor.all.items()
+            if vm.domain.seen is Seen.RUNNING
+        }

@@ -4,18 +4,24 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.forecast.simulation.engine import forecast
+from coroctl.analysis.forecast.values import Question
 from coroctl.analysis.margin import fails_over, margin
 from coroctl.daemon.corosync_events import View
 from coroctl.daemon.status.facts import is_told_of_a_disk
 from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.daemon.status.report import status
+from coroctl.daemon.status.vms import inventory_json
+from coroctl.decision.vms.facts import facts_of
 from coroctl.demo.simulated import _facts
-from coroctl.model import ReplicaHealth
+from coroctl.model import ReplicaHealth, Trouble
 from coroctl.sources.corolistener.snapshot import snapshot_of
+from coroctl.sources.corolistener.vms import from_json
 from tests.simulator.health import master_of
 
 if TYPE_CHECKING:
+    from coroctl.analysis.forecast.values import Forecast
     from coroctl.model import NodeId, Snapshot
     from tests.simulator.node import Node
 
@@ -33,6 +39,13 @@ def promises_master_without(master: Node, node: NodeId) -> bool:
     return bool(snapshot.quorate) and all(why.code == "commits-wait" for why in margin(snapshot).fatal.get(node, ()))
 
 
+def forecast_loss(viewer: Node, node: NodeId) -> Forecast:
+    """Return what `coroctl what-if` says on the viewer about a node's failure."""
+    facts = facts_of(viewer.state, viewer.clock.read(viewer.cluster.timeline.now))
+    vms = from_json(inventory_json(viewer.vm_core.state, facts))
+    return forecast(snapshot_at(viewer), vms, Question(lost=(node,)))
+
+
 def snapshot_at(viewer: Node) -> Snapshot:
     """Return what `coroctl status` reads on a node, with the alarms and shared disks of the other nodes' cores."""
     assert viewer.state is not None
@@ -43,10 +56,7 @@ def snapshot_at(viewer: Node) -> Snapshot:
         for node, peer in cluster.sim_nodes.items()
         if peer is not viewer and peer.state is not None and cluster.network.hears(viewer.node, node)
     }
-    reports = {
-        node: NodeReport(tuple(SharedAlarm(name) for name in sorted(alarm.name for alarm in state.alarms)))
-        for node, state in heard.items()
-    }
+    reports = {node: NodeReport(tuple(map(SharedAlarm, list_alarm_codes(cluster.sim_nodes[node])))) for node in heard}
     shared_disks = {node: state.environment.shared_disk for node, state in heard.items()}
     view = View(viewer.state.environment.members, viewer.state.environment.quorate)
     facts = _facts(viewer)._replace(
@@ -54,7 +64,20 @@ def snapshot_at(viewer: Node) -> Snapshot:
         reports=reports,
         shared_disk=is_told_of_a_disk(view, shared_disks),
     )
+    warnings = tuple(Trouble("the disk is full", code=code) for code in list_disk_warnings(viewer))
+    facts = facts._replace(mastership=facts.mastership._replace(warnings=warnings))
     return snapshot_of(status(viewer.state, viewer.clock.read(cluster.timeline.now), facts))
+
+
+def list_alarm_codes(sim_node: Node) -> list[str]:
+    """Return the codes of a node's alarms: its core's, and what its daemon finds when it checks the disk."""
+    codes = [alarm.name for alarm in sim_node.state.alarms]
+    return sorted(codes + list_disk_warnings(sim_node))
+
+
+def list_disk_warnings(sim_node: Node) -> list[str]:
+    has_vms = sim_node.cluster.hypervisors and sim_node.cluster.is_replica(sim_node.node)
+    return ["REPLICA_DISK"] if has_vms and sim_node.disk.full else []
 
 
 def replica_reports(master: Node) -> dict[NodeId, ReplicaReport]:

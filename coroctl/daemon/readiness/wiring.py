@@ -68,8 +68,9 @@ def _store_under_way(daemon: Observed) -> int | None:
 
 
 def _has_replica(daemon: Observed) -> bool:
-    """Return True with `replication: on`. A witness, a suspended node and the master store the inventory, too."""
-    return any(node.replication for node in daemon.file.now.cluster.nodes if node.nodeid == daemon.ready.node)
+    """Return True if this node stores the VM inventory. A witness, a suspended node and the master do, too."""
+    state = daemon.core_loop.state
+    return state is not None and daemon.ready.node in state.files.settings.inventory_replicas
 
 
 def _running_peers(daemon: Observed) -> set[NodeId]:

@@ -12,7 +12,7 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import Alarm
 from coroctl.decision.vms.hosts import lacks
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
-from coroctl.decision.vms.node import reports
+from coroctl.decision.vms.node import reports, undefined_vms
 from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen, Stop, Wanted
 from coroctl.typed_json import plain
 
@@ -55,6 +55,7 @@ def inventory_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) 
     renamed = renaming_nodes(vm_state, facts)
     silent = _silent(vm_state, facts)
     out_of_service = _out_of_service(vm_state, facts)
+    stopped = {node for node, fact in facts.nodes.items() if fact.stopping}
 
     def machines() -> list[dict[str, Any]]:
         last = {move.name: move for move in inventory.moves}
@@ -63,10 +64,11 @@ def inventory_json(vm_state: VmState, facts: Facts, cache: Cache | None = None) 
             row(vm, last.get(name), vm_state, facts)
             | {"returns_to": returning.get(name), "lacking": lacking.get(name, []), "renamed_on": renamed.get(name, [])}
             | {"node_silent": vm.node in silent, "node_suspended": vm.node in out_of_service}
+            | {"node_stopped": vm.node in stopped}
             for name, vm in sorted(inventory.vms.items())
         ]
 
-    basis = (*_seen_basis(vm_state, facts), facts.members_in_file, lacking, renamed, out_of_service)
+    basis = (*_seen_basis(vm_state, facts), facts.members_in_file, lacking, renamed, out_of_service, stopped)
     return {
         "inventory": {
             "position": str(inventory.position) if inventory.position != NOTHING else None,
@@ -327,6 +329,7 @@ def row(vm: ManagedVm, move: Move | None, vm_state: VmState, facts: Facts) -> di
         "stayed": vm.stayed or None,
         "failed_on": sorted(vm.tried),
         "last_move": moved,
+        "deleted": bool(undefined_vms.reported_code(_status(vm_state, facts, vm.node), vm)),
         "stopping": vm.is_stopping,
         "stopped_by_request": vm.wanted is Wanted.OFF and vm.stop is not Stop.NONE,
         "stopped_with_all": vm.is_stopped_with_all,

@@ -66,14 +66,12 @@ class Start(NamedTuple):
     problem: str = ""
     """Why the replica cannot be used, for an operator; empty if it is not damaged."""
     mutation_flags: MutationFlags = NO_MUTATION
-    set_aside: str = ""
-    """The folder to which this start has moved a replica that may be another cluster's; empty if there was none."""
 
 
 def boot(start: Start) -> VmState:
     """Return the state in which an incarnation of the daemon begins. Actions come only from `step`."""
     return VmState(
-        Instance(start.node, start.mutation_flags, set_aside=start.set_aside),
+        Instance(start.node, start.mutation_flags),
         Replica(
             start.inventory,
             start.inventory.position,
@@ -97,7 +95,6 @@ def step(vm_state: VmState, given: Input) -> tuple[VmState, list[Action]]:
     replication.lead(ctx)
     acknowledgement.settle(ctx)
     replication.follow(ctx)
-    replication.warn_of_set_aside(ctx)
     dead_nodes.follow(ctx)
     watchdog.follow(ctx)
     owner_reports.take_reports(ctx)

@@ -83,14 +83,6 @@ def store_failed(ctx: VmStepContext, number: int, why: str) -> None:
         ctx.alarm(Alarm.STORE, detail=why)
 
 
-def warn_of_set_aside(ctx: VmStepContext) -> None:
-    """Raise an alarm until another inventory replaces the one that was set aside: it may have been this cluster's."""
-    if ctx.instance.set_aside and ctx.inventory.position == NOTHING:
-        ctx.alarm(Alarm.SET_ASIDE, ctx.instance.set_aside)
-    elif ctx.instance.set_aside:
-        ctx.over(Alarm.SET_ASIDE, ctx.instance.set_aside)
-
-
 def after(tail: tuple[Operation, ...], position: Position) -> tuple[Operation, ...]:
     """Return the operations that follow a position without a gap; none if the tail does not reach back so far."""
     for at in range(len(tail) - 1, -1, -1):

@@ -43,7 +43,6 @@ class Instance(NamedTuple):
     leaving: bool = False
     """The whole node is shutting down: it starts no VM any more (D3)."""
     may_outlive_fence: bool = False
-    set_aside: str = ""
 
 
 class Replica(NamedTuple):

@@ -139,7 +139,8 @@ def test_a_maintenance_is_not_ended_with_resume(story, why) -> None:
     assert preflight(cluster, START).holdups == ((2, why),)
 
 
-def test_with_all_hosts_suspended_the_refusal_names_resume() -> None:
+def test_with_all_hosts_suspended_the_request_is_stored_and_names_resume() -> None:
     cluster = played(f"{ALL_STOPPED}10 ask 1 SUSPEND 2\n12 ask 1 SUSPEND 3\n14 ask 1 SUSPEND 1\n", until_s=25)
-    refusal = objections(preflight(cluster, START_ALL))["holder"]
-    assert refusal.endswith("needs a master, and all hosts are suspended: first run coroctl resume NODE")
+    found = preflight(cluster, START_ALL)
+    assert "holder" not in objections(found)
+    assert found.holdups == ((2, "node 2 is suspended: run coroctl resume 2"),)

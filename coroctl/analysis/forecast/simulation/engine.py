@@ -34,8 +34,9 @@ def forecast(snapshot: Snapshot, vms: VmList | None, question: Question, times: 
         is_down = votes is not None and not votes.quorate and bool(snapshot.quorate) and not counted.unknowns
         outcome = Outcome.DOWN if is_down else Outcome.UNKNOWN
         return Forecast(question, outcome, votes, None, effects=counted.effects, unknowns=unknowns)
+    vms = None if vms is None else vms._replace(vms=tuple(map(_as_recovered, vms.vms)))
     stranded = _stranded(snapshot, question, votes, vms.vms if vms is not None else ())
-    world = World(snapshot, votes, stranded, times)
+    world = World(snapshot, votes, [vm for vm in stranded if not vm.node_stopped], times)
     world.start()
     if not world.undergo(question):
         return Forecast(question, Outcome.UNKNOWN, votes, unknowns=(Note("not-settled"),))
@@ -62,6 +63,11 @@ def forecast(snapshot: Snapshot, vms: VmList | None, question: Question, times: 
     doubts = (Note("no-heartbeats", {"nodes": pair}) for pair in sorted(unheard) if {*pair} <= {*votes.members})
     assumptions = (*needed, *doubts, *caveats.assumptions(world, found, vms))
     return found._replace(outcome=_outcome(found, unknowns), assumptions=assumptions, unknowns=unknowns)
+
+
+def _as_recovered(vm: VmView) -> VmView:
+    """Return the VM as a recovery treats it: one that was deleted with virsh is kept off (M12 e)."""
+    return vm._replace(wanted="off") if vm.deleted else vm
 
 
 def _stranded(snapshot: Snapshot, question: Question, votes: Votes, vms: Iterable[VmView]) -> list[VmView]:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.forecast.simulation import reported
 from coroctl.analysis.forecast.simulation.heartbeats import QuietNode
+from coroctl.analysis.takeover import can_store_inventory
 from coroctl.decision import events
 from coroctl.decision.actions import Step
 from coroctl.decision.lease_types import (
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from coroctl.decision.lease_types import LeaseId
     from coroctl.decision.vms.inventory import Inventory
     from coroctl.model import Node
+    from coroctl.sim.world.vm_core import Write
 
 _CLOCK = Clock(1000 * SECOND, 0)
 _SHUTDOWN_US = 60 * SECOND
@@ -155,6 +157,12 @@ class _VmCore(SimVmCore):
     def show(self) -> None:
         if self.sim_node.node in self.sim_node.world.free_mib:
             super().show()
+
+    def write(self, action: Write) -> None:
+        if can_store_inventory(self.sim_node.world.snapshot, self.sim_node.told):
+            super().write(action)
+        else:
+            self.deliver(vm_events.StoreFailed(action.number, "its disk cannot be written"))
 
     def fence(self, action: Fence) -> None:
         world = self.sim_node.world

@@ -14,6 +14,7 @@ from coroctl.decision.lease_types import LAST_RESORTS, NOBODY, Eligibility, Reas
 from coroctl.decision.replicas import in_force
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.actions import LogEvent as VmEvent
+from coroctl.decision.vms.types import WaitsFor
 from coroctl.model import Role, Stale
 from coroctl.sim.clock import SECOND
 
@@ -120,6 +121,8 @@ def moves(world: World, vms: VmList, stranded: Sequence[VmView]) -> tuple[Move, 
 
 
 def _why_not_started(world: World, vms: VmList, vm: VmView) -> Note:
+    if vm.node_stopped:
+        return Note("vm-waits", {"wait": WaitsFor.STOPPED.value})
     holder = world.holder()
     if holder is None or world.template.is_witness(holder.node):
         return Note("vm-no-master")
@@ -131,6 +134,8 @@ def _why_not_started(world: World, vms: VmList, vm: VmView) -> Note:
         return Note("vm-kept") if wait.code == "stopped-cleanly" else Note("vm-waits", {"wait": wait.code})
     if not state.master.opened:
         return Note("vm-no-inventory")
+    if state.replica.inventory.vms[vm.name].grant > state.replica.acknowledged:
+        return Note("vm-not-stored")
     return vm_targets.why_no_host(vms, vm, vm_targets.free_memory(world.snapshot, world.online - _voters(world)))
 
 
@@ -144,9 +149,10 @@ def immovable(world: World, question: Question, vms: VmList, moved: Sequence[Mov
     yield from (Note("vms-cannot-move", {"names": names, "why": why}) for why, names in groups.values())
 
 
-def _of_inventory(world: World, served: Service) -> Iterator[Note]:
-    """Yield whether the next master can open the inventory, and what becomes of the stopped VMs of lost nodes."""
-    state = world.nodes[served.after].vm_core.state if served.after is not None else None
+def _of_inventory(world: World) -> Iterator[Note]:
+    """Yield whether the next holder can open the inventory, and what becomes of the stopped VMs of lost nodes."""
+    holder = world.holder()
+    state = holder.vm_core.state if holder is not None and not world.template.is_witness(holder.node) else None
     if state is None or not world.has_inventory:
         return
     if not state.master.opened:
@@ -176,7 +182,7 @@ def effects(world: World, question: Question, served: Service) -> Iterator[Note]
     holding = {world.snapshot.master, *(vm.node for vm in world.vms if vm.wanted == "running" or vm.stopping)}
     if world.template.fencing is Fencing.WATCHDOG and cut_off & holding:
         yield Note("watchdog-resets", {"nodes": sorted(cut_off & holding)})
-    yield from _of_inventory(world, served)
+    yield from _of_inventory(world)
     sync = world.template.replica_sync
     if served.after is None or sync is None:
         return
