@@ -10,6 +10,7 @@ import base64
 import json
 import math
 import zlib
+from functools import lru_cache
 from typing import NamedTuple
 from xml.etree import ElementTree as ET
 
@@ -85,9 +86,15 @@ def parsed(xml: str) -> ET.Element:
         raise HypervisorError(f"its definition is not valid XML ({error})") from None
 
 
+@lru_cache(maxsize=4)
+def shared_tree(xml: str) -> ET.Element:
+    """Like `parsed`, for callers that change nothing: one reading of a VM asks a dozen questions of the same text."""
+    return parsed(xml)
+
+
 def size_mib(*xmls: str) -> int:
     """Return the largest `<memory>` of these definitions, which libvirt gives in KiB. It rounds up at a start, too."""
-    return max(math.ceil(int(parsed(xml).findtext("memory") or 0) / 1024) for xml in xmls)
+    return max(math.ceil(int(shared_tree(xml).findtext("memory") or 0) / 1024) for xml in xmls)
 
 
 def packed(data: bytes) -> str:

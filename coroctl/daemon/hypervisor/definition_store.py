@@ -21,7 +21,7 @@ from coroctl.daemon.hypervisor.definition import (
     Record,
     StateCopy,
     from_text,
-    parsed,
+    shared_tree,
     size_mib,
     xml_of,
 )
@@ -327,7 +327,7 @@ async def _beside_the_loop(work: Callable[[], T]) -> T:
 
 
 def _name_in(xml: str) -> str:
-    return parsed(xml).findtext("name", "")
+    return shared_tree(xml).findtext("name", "")
 
 
 def _stored_copy(known: ManagedVm | None, where: state_files.StatePath) -> StateCopy | None:

@@ -1,8 +1,8 @@
 """Keeps a complete reading of each VM that this node owns, and decides when to read it again.
 
-Each VM is read every `libvirt_driver.READ_S`, whatever happens. Events and files only make that sooner. libvirt sends
-no event for a snapshot or for autostart, so the files in which it keeps a VM are looked at twice a second. The NVRAM
-and TPM state, which the guest writes, may be on shared storage, and are looked at less often.
+Each VM is read every `libvirt_driver.READ_S`, whatever happens. Events only make that sooner, and so do libvirt's
+files, which are looked at twice a second. The NVRAM and TPM state, which the guest writes, may be on shared storage,
+and are looked at less often.
 """
 
 from __future__ import annotations
@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.hypervisor import libvirt_driver, state_files
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
+from coroctl.daemon.hypervisor.libvirt_files import LibvirtFiles
 from coroctl.daemon.worker_thread import WorkerThread
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Mapping
+    from collections.abc import Callable, Collection, Mapping
 
     from coroctl.daemon.hypervisor.definition_store import DefinitionStore, Reading
     from coroctl.daemon.hypervisor.interface import Domain
@@ -29,13 +30,6 @@ STATE_S = 10.0
 """Time between two looks at the NVRAM and TPM state, and until a reading that has left something undone is repeated."""
 READS_AT_ONCE = 2
 """libvirtd takes five calls at once from a connection, and a pause must not wait for these."""
-CONFIGURATION = (
-    "/etc/libvirt/qemu/{}.xml",
-    "/etc/libvirt/qemu/autostart/{}.xml",
-    "/run/libvirt/qemu/{}.xml",
-    "/var/lib/libvirt/qemu/snapshot/{}",
-    "/var/lib/libvirt/qemu/checkpoint/{}",
-)
 
 
 class DefinitionWatch:
@@ -103,22 +97,23 @@ class DefinitionWatch:
     async def follow(self) -> None:
         """Read each VM whenever it is due, or its files have changed. Never returns."""
         self._tasks.begin(self._follow_state())
+        files = LibvirtFiles()
         thread = WorkerThread("libvirt's files")
         try:
             while True:
                 self._hurry.clear()
                 if self._own and self._driver.is_connected():
-                    self._begin_readings(await thread(_stamp_files, self._names_in_libvirt()))
+                    self._begin_readings(await thread(files.stamp_vms, self._names_in_libvirt()))
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(LOOK_S):
                         await self._hurry.wait()
         finally:
             thread.end()
 
-    def _names_in_libvirt(self) -> list[tuple[str, str]]:
-        """Return each VM's name in the inventory and in libvirt, which differ after a rename (M12)."""
+    def _names_in_libvirt(self) -> dict[str, str]:
+        """Return each VM's name in libvirt by its name in the inventory. They differ after a rename (M12)."""
         names = {shown.uuid: shown.name for shown in self._driver.domains()}
-        return [(name, names.get(vm.uuid, name)) for name, vm in self._own.items()]
+        return {name: names.get(vm.uuid, name) for name, vm in self._own.items()}
 
     def _begin_readings(self, stamps: Mapping[str, state_files.Stamp]) -> None:
         now = asyncio.get_running_loop().time()
@@ -151,7 +146,3 @@ class DefinitionWatch:
             names = {where: name for name, reading in self.readings.items() for where in reading.state_paths}
             for where in await self._store.find_changed_state(names):
                 self.read_soon(names[where])
-
-
-def _stamp_files(names: Iterable[tuple[str, str]]) -> dict[str, state_files.Stamp]:
-    return {name: state_files.stamp(path.format(name_here) for path in CONFIGURATION) for name, name_here in names}

@@ -7,7 +7,7 @@ import re
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import quote
 
-from coroctl.daemon.hypervisor.definition import parsed
+from coroctl.daemon.hypervisor.definition import shared_tree
 
 if TYPE_CHECKING:
     from xml.etree.ElementTree import Element
@@ -187,7 +187,7 @@ def image_name(layer: Element) -> str:
 
 def writable_images(xml: str) -> dict[str, str]:
     """Return the name of the top image of each disk to which the guest writes, by target."""
-    disks = disks_by_target(parsed(xml)).items()
+    disks = disks_by_target(shared_tree(xml)).items()
     return {target: name for target, disk in disks if is_lasting(disk) and (name := image_name(disk))}
 
 

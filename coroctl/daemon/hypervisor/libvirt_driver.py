@@ -114,6 +114,8 @@ class Libvirt:
         self._stale: set[str] = set()
         self._domains: dict[str, Domain] = {}
         """By UUID, as is everything here about single VMs."""
+        self._read_in_full: set[str] = set()
+        """The VMs that `read` has read in this interval. Its caller keeps reading them, so the next round need not."""
         self._numbers = itertools.count(1)
         self._listed = 0
         """The number of the last reading of all VMs."""
@@ -177,6 +179,7 @@ class Libvirt:
 
         readings, found = await self.look(f"read {vm.name}", work)
         self._take_in(readings)
+        self._read_in_full.add(vm.uuid)
         return found
 
     async def named(self, name: str) -> Domain | None:
@@ -406,7 +409,9 @@ class Libvirt:
                 return
             if self._loop.time() >= due:
                 due = self._loop.time() + READ_S
-                self._stale.update(await self._read(session.list_uuids), self._domains)
+                listed = await self._read(session.list_uuids)
+                self._stale |= {*listed, *self._domains} - self._read_in_full
+                self._read_in_full.clear()
             stale, self._stale = self._stale, set()
             self._take_in(await self._read(partial(self._read_each, session, stale)))
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from coroctl.daemon.hypervisor.definition import CHECKPOINT, SNAPSHOT, Record, parsed
+from coroctl.daemon.hypervisor.definition import CHECKPOINT, SNAPSHOT, Record, parsed, shared_tree
 from coroctl.daemon.hypervisor.interface import HypervisorError
 from coroctl.daemon.hypervisor.libvirt_session import library
 
@@ -46,7 +46,7 @@ def read(session: Session, uuid: str, *, with_records: bool = True) -> Metadata 
         if error.get_error_code() == virt.VIR_ERR_NO_DOMAIN:
             return None
         raise
-    return Metadata(uuid, xml, live_xml, records, saved, parsed(live_xml).get("id", ""), transient)
+    return Metadata(uuid, xml, live_xml, records, saved, shared_tree(live_xml).get("id", ""), transient)
 
 
 def replace_definition(former: Metadata, xml: str, session: Session, uuid: str) -> None:

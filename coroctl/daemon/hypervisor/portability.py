@@ -9,7 +9,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.hypervisor import state_files
-from coroctl.daemon.hypervisor.definition import parsed
+from coroctl.daemon.hypervisor.definition import shared_tree
 from coroctl.daemon.hypervisor.disks import hot_plugged_disks, writable_images
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ def warnings(found: Metadata) -> list[str]:
         for target in hot_plugged_disks(found.live_xml, found.xml)
         if target in images
     ]
-    backends = {one.get("type") for one in parsed(found.xml).iterfind("devices/tpm/backend")}
+    backends = {one.get("type") for one in shared_tree(found.xml).iterfind("devices/tpm/backend")}
     texts += [text for backend, text in _OUTSIDE_TPM.items() if backend in backends]
     if found.saved:
         texts.append("its managed save is on this node only, and would be discarded by a move or a recovery")
@@ -49,7 +49,7 @@ def _count_devices(xml: str) -> Counter[str]:
     Left out are controllers, which libvirt attaches with a disk and does not detach, and drives for removable media.
     """
     devices: Counter[str] = Counter()
-    for device in parsed(xml).iterfind("devices/*"):
+    for device in shared_tree(xml).iterfind("devices/*"):
         if device.tag == "controller" or device.get("device") in ("cdrom", "floppy"):
             continue
         path, attribute = _NAMED_BY.get(device.tag, (".", ""))
@@ -64,5 +64,5 @@ def not_copied(where: StatePath, why: str) -> str:
 
 def absent(found: Metadata, where: StatePath) -> list[str]:
     """Return a warning about state of which no file was found, if the VM runs with it."""
-    in_use = parsed(found.live_xml).get("id") is not None and where in state_files.paths_of(found.live_xml)
+    in_use = shared_tree(found.live_xml).get("id") is not None and where in state_files.paths_of(found.live_xml)
     return [not_copied(where, f"there is no regular file at {where.path}")] if in_use else []

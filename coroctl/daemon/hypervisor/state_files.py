@@ -16,7 +16,7 @@ import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.daemon.hypervisor.definition import StateCopy, packed, parsed, unpacked
+from coroctl.daemon.hypervisor.definition import StateCopy, packed, shared_tree, unpacked
 from coroctl.daemon.state.atomic_files import replace
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class StatePath(NamedTuple):
 
 def paths_of(xml: str) -> list[StatePath]:
     """Return where the VM keeps its NVRAM and the state of its emulated TPM."""
-    domain = parsed(xml)
+    domain = shared_tree(xml)
     found = [StatePath(NVRAM, Path(path))] if (path := _nvram_file(domain)) else []
     for backend in domain.iterfind("devices/tpm/backend[@type='emulator']"):
         source = backend.find("source")

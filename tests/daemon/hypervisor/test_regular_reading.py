@@ -6,12 +6,13 @@ import asyncio
 
 import pytest
 
-from coroctl.daemon.hypervisor import autostart, definition_watch, libvirt_driver
+from coroctl.daemon.hypervisor import autostart, definition_watch, libvirt_driver, libvirt_files
 from coroctl.daemon.hypervisor.definition import from_text
 from coroctl.daemon.hypervisor.libvirt_session import Session
 from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.events import Inspected
 from coroctl.decision.vms.types import Seen
+from coroctl.lab.host.run import until
 from tests.daemon.hypervisor.optional_libvirt import libvirt, needs_libvirt
 from tests.daemon.hypervisor.test_identity import NAMESAKE, VM, owning, shown, virsh
 from tests.daemon.hypervisor.test_node_hypervisor import ordered
@@ -29,8 +30,8 @@ def short_interval(monkeypatch):
 @pytest.fixture
 def only_files(monkeypatch, tmp_path):
     """Nothing but the files under the returned folder, which stands for the root, has a VM read again."""
-    paths = tuple(f"{tmp_path}{path}" for path in definition_watch.CONFIGURATION)
-    monkeypatch.setattr(definition_watch, "CONFIGURATION", paths)
+    folders = tuple(f"{tmp_path}{folder}" for folder in libvirt_files.XML_FOLDERS)
+    monkeypatch.setattr(libvirt_files, "XML_FOLDERS", folders)
     monkeypatch.setattr(definition_watch, "LOOK_S", 0.01)
     monkeypatch.setattr(libvirt_driver, "READ_S", 1000)
     return tmp_path
@@ -84,6 +85,23 @@ async def test_the_autostart_link_makes_that_sooner(virsh, only_files, name):
         link.touch()
         await received.until(lambda: received.noted("machine-autostart-off machine=vm1"))
         assert not virsh.lookupByName(name).autostart()
+
+
+def test_a_second_snapshot_changes_the_stamp_of_its_vm_alone(tmp_path, monkeypatch):
+    monkeypatch.setattr(libvirt_files, "RECORD_FOLDERS", (str(tmp_path),))
+    (tmp_path / "web").mkdir()
+    (tmp_path / "web/first.xml").touch()
+    files = libvirt_files.LibvirtFiles()
+    names = {"web": "web", "db": "db"}
+    *_, before = (files.stamp_vms(names) for _ in range(3))
+
+    def add_snapshot():
+        (tmp_path / "web/second.new").touch()
+        (tmp_path / "web/second.new").rename(tmp_path / "web/second.xml")
+        return files.stamp_vms(names)["web"] != before["web"]
+
+    until(add_snapshot, 100, "the file system's clock to tick")
+    assert files.stamp_vms(names)["db"] == before["db"]
 
 
 async def test_autostart_that_cannot_be_switched_off_is_a_warning_until_it_can(virsh, monkeypatch):
