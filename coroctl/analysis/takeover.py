@@ -28,6 +28,9 @@ MAY_NOT_SERVE: Final = frozenset({Takeover.HAS_FAILED, Takeover.WOULD_FAIL, Take
 FAULTS: Final = frozenset(Takeover) - {Takeover.EXCLUDED, Takeover.DOUBTFUL, Takeover.UNAFFECTED}
 """A node without these is as ready as it is meant to be."""
 
+CANNOT_STORE: Final = frozenset({"REPLICA_DISK", "VOTE_DISK", "STORE"})
+"""The codes of a daemon's alarms that say that its state directory cannot be written."""
+
 _INTENDED: Final = frozenset({"no-replication", "not-selected"})
 _PASSING: Final = PASSING_REASONS | {"check-pending"}
 _FAILED: Final = frozenset({"promotion-failed", "has-failed", "was-unreachable"})
@@ -87,7 +90,7 @@ def alarms_of(snapshot: Snapshot, node: Node) -> dict[str, Trouble]:
 
 def can_store_inventory(snapshot: Snapshot, node: Node) -> bool:
     """Return False if the node warns that it could not write its replica of the VM inventory, or even a vote."""
-    return alarms_of(snapshot, node).keys().isdisjoint({"REPLICA_DISK", "VOTE_DISK", "STORE"})
+    return CANNOT_STORE.isdisjoint(alarms_of(snapshot, node))
 
 
 def may_fence(snapshot: Snapshot, caller: Node | None, target: NodeId) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.analysis.takeover import can_store_inventory
 from coroctl.catalogue.forecast import Note
 from coroctl.decision.vms.hosts import Offer, best_host
 from coroctl.decision.vms.types import LACKS
@@ -32,6 +33,7 @@ def free_memory(snapshot: Snapshot, without: Collection[NodeId]) -> dict[NodeId,
         and node.free_mib is not None
         and node.nodeid not in without
         and not (node.maintenance and node.maintenance.is_closed)
+        and (can_store_inventory(snapshot, node) or not node.replication)
     }
 
 

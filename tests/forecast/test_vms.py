@@ -20,6 +20,7 @@ from coroctl.sim.world.hypervisor import sim_vm
 from coroctl.sources.corolistener.vms import from_json
 from tests.forecast.clusters import FENCED, ask, lack, report, running
 from tests.simulator.cluster import Cluster
+from tests.simulator.margin import forecast_loss, snapshot_at
 
 VMS = (("db", 1, 8192), ("mail", 1, 4096), ("build", 2, 16384), ("web", 3, 2048))
 MASTER_FAILS = Question(lost=(1,))
@@ -167,3 +168,19 @@ def test_two_replicas_of_three_do_not_survive_the_master(owner):
     assert "too few replicas of the VM inventory" in text.headline(found, snapshot)
     without_standby = forecast(snapshot, vms, Question(lost=(2,)))
     assert without_standby.outcome is Outcome.UNAFFECTED
+
+
+@pytest.mark.parametrize(("nodes", "fatal"), [(3, [1, 2]), (5, [])])
+def test_a_replica_that_cannot_store_costs_the_margin_only_where_it_is_needed(nodes, fatal):
+    cluster = running(nodes, [("a", 2, 512)])
+    cluster.sim_nodes[3].disk.full = True
+    assert margin(snapshot_at(cluster.holder())).because("vm-not-stored") == fatal
+    [move] = forecast_loss(cluster.holder(), 2).moves
+    assert (move.why and move.why.code) == ("vm-not-stored" if fatal else None)
+
+
+def test_a_vm_that_was_deleted_with_virsh_is_not_promised():
+    cluster = running(3, [("a", 2, 512), ("b", 2, 512)])
+    cluster.sim_nodes[2].vm_core.hypervisor.drop("a")
+    cluster.run(SECOND)
+    assert list(targets(forecast_loss(cluster.holder(), 2))) == ["b"]

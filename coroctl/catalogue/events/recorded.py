@@ -117,8 +117,11 @@ IN_HISTORY: Final = {
         Row("inventory-set-aside", WARNING, "{who} had the VM inventory of another cluster, and moved it to {folder}"),
         Row("machine-autostart", WARNING, "{who} cannot disable autostart of {machine}: {why}; {text}"),
         Row("machine-definition-kept", WARNING, "{who} had another definition of {machine}, and saved it in {file}"),
-        Row("machine-definition-kept/abandoned", WARNING,
-            "{who} replaced a disk image that {machine} had left in its definition; the former one is in {file}"),
+        Row(
+            "machine-definition-kept/abandoned",
+            WARNING,
+            "{who} replaced a disk image that {machine} had left in its definition; the former one is in {file}",
+        ),
         Row("machine-state-kept/missing", WARNING, "{who} lacks the NVRAM or TPM state of {machine}; see {file}"),
     ),
     LogLevel.NOTICE: (

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.takeover import CANNOT_STORE
 from coroctl.catalogue import reasons
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.control.preflight import FOUND, NO_VMS
@@ -36,7 +37,7 @@ from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.master import other_copies
 from coroctl.decision.vms.master.adoption import may_replace
 from coroctl.decision.vms.master.forgetting import is_defined_on_owner
-from coroctl.decision.vms.master.requests import CLOSED, cancels_move, immovable, misfit
+from coroctl.decision.vms.master.requests import CLOSED, NOT_STORING, cancels_move, immovable, misfit
 from coroctl.decision.vms.node.live_migration import may_be_live, under_way
 from coroctl.decision.vms.types import BY_ITSELF, NOTHING, ManagedVm, Seen, Wanted
 from coroctl.words import agreeing, listed, plural
@@ -257,6 +258,8 @@ def _target(subject: Subject) -> Iterator[Check]:
     epoch = known.facts.leader.term if known.facts.leader is not None else 0
     why = misfit(vm, subject.node, vm_status, epoch, suspended=is_suspended(subject, subject.node))
     why = CLOSED if known.facts.is_closed(subject.node) else why
+    if not why and subject.node in known.facts.replicas and not CANNOT_STORE.isdisjoint(subject.warnings(subject.node)):
+        why = NOT_STORING
     name = subject.label(subject.node)
     free = f", {vm_status.free_mib} MiB are free" if vm_status is not None else ""
     yield safe("target", "" if why else f"{name} can take it{free}", f"{name}: {why}{free if 'memory' in why else ''}")

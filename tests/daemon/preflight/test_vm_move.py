@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coroctl.changes import Verdict
+from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.decision.operator_requests import COLD, ChangeKind, Edit
 from coroctl.decision.vms.events import Inspected
 from coroctl.decision.vms.types import Notice
@@ -71,3 +72,27 @@ def test_a_vm_that_may_run_elsewhere_is_moved_only_by_force(vm, seconds, then) -
     found = preflight(cluster, Edit(ChangeKind.VM_MOVE, NodeId(1), text=vm))
     assert "elsewhere" in [one.name for one in found.failing(())]
     assert "elsewhere" not in [one.name for one in found.failing(("elsewhere",))]
+
+
+def test_a_host_that_is_shutting_down_is_refused() -> None:
+    refusal = objections(preflight(played("10 shutdown 3 20\n"), MOVE))["target"]
+    assert refusal == "refuse: node 3: that node is shutting down"
+
+
+def test_a_move_to_the_owner_cancels_a_waiting_move_and_interrupts_nothing() -> None:
+    found = preflight(played("8 stop 2 for=20\n11 ask 1 MACHINE_MOVE 3 a cold\n"), MOVE._replace(node=NodeId(2)))
+    assert objections(found) == {}
+    assert effects(found).startswith("the move of a to node 3 is cancelled, and it stays on node 2")
+    assert "is shut down" not in effects(found)
+
+
+def test_a_coordinator_may_move_a_vm() -> None:
+    cluster = played("7 uplink 1 for=99\n7 uplink 2 for=99\n7 uplink 3 for=99\n")
+    assert not cluster.holder().state.role_change.has_resources
+    assert objections(preflight(cluster, MOVE)) == {}
+
+
+def test_a_host_with_a_full_disk_is_refused() -> None:
+    reports = {NodeId(3): NodeReport((SharedAlarm("REPLICA_DISK"),))}
+    refusal = objections(preflight(played(), MOVE, reports=reports))["target"]
+    assert refusal.startswith("refuse: node 3: that node does not store the VM inventory")

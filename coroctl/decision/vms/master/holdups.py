@@ -36,13 +36,11 @@ def note_holdups(ctx: VmStepContext) -> None:
 
 def _find_holdup(ctx: VmStepContext, vm: ManagedVm) -> str:
     """Return what the VM waits for; empty if it runs, or if an alarm says that already."""
-    if vm.node == NOBODY:
-        unplaced = ctx.master.unplaced.get(vm.name)
-        is_explained = vm.to != NOBODY or (unplaced is not None and bool(unplaced.why))
-        return "" if is_explained else f"{WAITS}a node to finish starting or removing other VMs"
-    if vm.node not in ctx.facts.members:
+    if vm.node != NOBODY and vm.node not in ctx.facts.members:
         is_put_off = not dead_nodes.may_recover(ctx)
         return f"{WAITS}a host to be resumed; its node is offline, and is not fenced until then" if is_put_off else ""
     if vm.grant > ctx.replica.acknowledged and (vm.seen, vm.seen_on) != (Seen.RUNNING, vm.node):
         return f"{WAITS}a majority to store the VM inventory; coroctl inventory status shows which replicas are behind"
-    return ""
+    unplaced = ctx.master.unplaced.get(vm.name)
+    is_explained = vm.node != NOBODY or vm.to != NOBODY or (unplaced is not None and bool(unplaced.why))
+    return "" if is_explained else f"{WAITS}a node to finish starting or removing other VMs"

@@ -66,7 +66,8 @@ def follow(ctx: VmStepContext) -> None:
     """Place all VMs that can be placed now, and raise an alarm for each one that cannot."""
     if replication.leads(ctx):
         place_moved(ctx)
-    queue = [one for one in ctx.inventory.queue() if one.to == NOBODY]
+    # By the time that a VM's release is acknowledged, it is known which nodes cannot store, and are given no VM (I4).
+    queue = [vm for vm in ctx.inventory.queue() if vm.to == NOBODY and vm.grant <= ctx.replica.acknowledged]
     if queue and replication.leads(ctx):
         hosts = hosts_of(ctx)
         # The VMs that should run come first; the others can wait until there is room for more starts.

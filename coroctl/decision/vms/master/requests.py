@@ -39,6 +39,7 @@ STEP_US = 30 * SECOND
 """A promotion does not wait longer for its inventory."""
 PAUSE_US = 10 * SECOND
 REMEMBERED = 256
+NOT_STORING = "that node does not store the VM inventory; its disk may be full"
 CLOSED = "that node is in maintenance"
 """Only new moves are refused: one that is under way may have its only copy there."""
 
@@ -160,7 +161,7 @@ def unfit(ctx: VmStepContext, node: NodeId, vm: ManagedVm) -> str:
     if why := misfit(vm, node, vm_status_of(ctx, node), ctx.master.opened, suspended=suspended):
         return why
     is_late = acknowledgement.is_left_behind(ctx, node) and not has_arrived(vm, node)
-    return "that node has not stored the VM inventory; its disk may be full" if is_late else ""
+    return NOT_STORING if is_late else ""
 
 
 def has_arrived(vm: ManagedVm, node: NodeId) -> bool:

@@ -20,10 +20,12 @@ STORED_WITHIN_US = 30 * SECOND
 def differs(ctx: VmStepContext, vm: ManagedVm) -> bool:
     """Return True if this node has a newer definition or size of its own VM than the inventory.
 
-    Until the node's first report about the VM, what it has is not newer: it has just arrived, or is a leftover.
+    Until the node's first report about the VM, what it has is not newer: it has just arrived, or is a leftover. That
+    does not apply if the node has defined the VM itself.
     """
+    is_current = vm.seen_on == ctx.instance.node or ctx.local.defined.get(vm.name) == vm.grant
     domain = (ctx.local.domains or {}).get(vm.name)
-    if domain is None or domain.uuid != vm.uuid or vm.seen_on != ctx.instance.node:
+    if domain is None or domain.uuid != vm.uuid or not is_current:
         return False
     # A master with release 0.3.0 stores no size without a new XML, so a move must not wait for the size.
     # M12 (c): a new grant with the same XML would be taken for a request to define an undefined VM again.

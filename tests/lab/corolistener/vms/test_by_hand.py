@@ -118,3 +118,22 @@ def test_only_another_clusters_state_costs_the_replica(vm_cluster: VmCluster, is
     assert bool(cluster.lines(node, "inventory-set-aside", since=marks)) is is_foreign
     cluster.wait_role(node, "S")
     until(lambda: lab.ask(node, "test", "-s", "/var/lib/corolistener/inventory.db").returncode == 0, 60, "a replica")
+
+
+def test_a_rebuilt_vm_runs_once_and_is_adopted(vm_cluster: VmCluster) -> None:
+    cluster = vm_cluster.cluster
+    lab = vm_cluster.lab
+    (node,) = vm_cluster.runs_on("vm2")
+    former_uuid = vm_cluster.picture()["vm2"]["uuid"]
+    marks = cluster.marks()
+    lab.run(node, "systemctl", "stop", "corolistener")
+    cluster.shell(node, "virsh dumpxml --inactive vm2 | grep -v '<uuid>' >/root/vm2.xml")
+    cluster.shell(node, "virsh destroy vm2 && virsh undefine vm2 && virsh define /root/vm2.xml && virsh start vm2")
+    lab.run(node, "systemctl", "start", "corolistener")
+    cluster.wait_line(node, "hypervisor", since=marks)
+    until(lambda: any("was replaced" in text for text in alarms(vm_cluster, node, "vm2")), 60, "the warning")
+    assert vm_cluster.runs_on("vm2") == [node]
+    assert vm_cluster.order("vm", "adopt", "vm2", node)
+    assert vm_cluster.picture()["vm2"]["uuid"] == lab.run(node, "virsh", "domuuid", "vm2").strip() != former_uuid
+    until(lambda: not alarms(vm_cluster, node, "vm2"), 60, "the alarms to end")
+    assert "vm2-" in lab.run(cluster.wait_master(), "ls", "/var/lib/corolistener/kept")

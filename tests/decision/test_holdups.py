@@ -1,0 +1,48 @@
+"""A VM that should run and is held up says for what, and only once nothing has moved for a while."""
+
+from __future__ import annotations
+
+import pytest
+
+from coroctl.analysis.alarms import alarms
+from coroctl.sim.clock import SECOND
+from tests.schedules.scenario import build, parse
+from tests.simulator.margin import snapshot_at
+
+ADOPTED = "cluster nodes=3 replicas=3 fencing=agent\n5 guest 2 a\n6 ask 1 MACHINE_ADOPT 2 a\n"
+FOUR_MORE = "5 guest 2 b c d e\n" + "".join(f"7 ask 1 MACHINE_ADOPT 2 {name}\n" for name in "bcde")
+ALL_SUSPENDED = "7 ask 1 SUSPEND 3\n8 ask 1 SUSPEND 2\n9 ask 1 SUSPEND 1\n"
+ONLY_HOST_HANGS = "8 ask 1 SUSPEND 3\n9 order-slow 1 START 60000\n"
+
+
+def list_waits(cluster) -> list[str]:
+    """Return the alarms about VMs that are not started, as a node other than the holder shows them."""
+    found = alarms(snapshot_at(cluster.sim_nodes[3]), 0)
+    return [alarm.text for alarm in found if alarm.code == "machines.not-placed"]
+
+
+@pytest.mark.parametrize(
+    ("story", "text"),
+    [
+        ("9 disk-full 3\n", "a is not started: it waits for a majority to store the VM inventory"),
+        (ALL_SUSPENDED, "a is not started: it waits for a host to be resumed"),
+        (FOUR_MORE + ONLY_HOST_HANGS, "e is not started: it waits for a node to finish starting"),
+    ],
+    ids=["full disk", "all suspended", "hanging starts"],
+)
+def test_a_vm_that_is_held_up_says_for_what(story, text):
+    cluster = build(parse(f"{ADOPTED}{story}10 off 2\n"))
+    cluster.run(20 * SECOND)
+    assert list_waits(cluster) == []
+    cluster.run(8 * SECOND)
+    [alarm] = list_waits(cluster)
+    assert alarm.startswith(text)
+
+
+def test_the_alarm_ends_when_the_vm_starts():
+    cluster = build(parse(f"{ADOPTED}9 disk-full 3 for=20\n10 off 2\n"))
+    cluster.run(28 * SECOND)
+    assert list_waits(cluster)
+    cluster.run(4 * SECOND)
+    assert list_waits(cluster) == []
+    assert cluster.sim_nodes[1].vm_core.hypervisor.runs("a")
