@@ -235,6 +235,27 @@ async def test_a_device_that_is_attached_only_live_is_a_warning(tmp_path, device
         await owner.wait(lambda: not warnings(owner))
 
 
+USUAL_DEVICES = """
+<disk type='file' device='cdrom'><target dev='sda' bus='sata'/></disk>
+<interface type='user'><model type='virtio'/></interface>
+<channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>
+<input type='tablet' bus='virtio'/><graphics type='vnc'/><video><model type='vga'/></video><watchdog model='i6300esb'/>
+<rng model='virtio'><backend model='random'>/dev/urandom</backend></rng><panic model='isa'/>
+"""
+
+
+async def test_what_libvirt_adds_at_a_start_is_neither_a_warning_nor_a_change(tmp_path):
+    async with owning() as owner:
+        await owner.do(VmCommand.DESTROY)
+        usual = xml(NAME, disk=True).replace("'pc'", "'q35'").replace("'ide'", "'sata'").replace("'hda'", "'sdb'")
+        (path := tmp_path / "usual.xml").write_text(usual.replace("</devices>", f"{USUAL_DEVICES}</devices>"))
+        virsh(f"define {path}", f"start {NAME}")
+        await owner.store()
+        assert await owner.side.own_warnings(NAME) == ()
+        virsh(UNDEFINE)
+        assert (await owner.side.read(NAME)).xml == owner.row.xml
+
+
 async def test_autostart_is_switched_off_promptly():
     async with owning() as owner:
         await come_to_rest(owner.side, owner, NAME, NAME)
