@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.settings import Fencing
 from coroctl.sim.clock import SECOND
 from tests.schedules.random_schedule import LAST_BEGIN, draw_plain, span
+from tests.schedules.schedule import ALL_OVER
 from tests.schedules.vm_schedule import draw_with_vms
 from tests.simulator.fault_types import Fault, Kind
 from tests.simulator.power import AGENTS
@@ -36,6 +37,24 @@ def draw_fenced(seed: int) -> Schedule:
     return drawn._replace(
         faults=tuple(sorted(faults, key=lambda one: (one.at, str(one)))), fencing=fencing, watchdog_s=watchdog_s
     )
+
+
+def draw_without_service(seed: int) -> Schedule:
+    """Return a schedule with fencing in which no node can serve for most of the time, and some disks are full."""
+    drawn = draw_fenced(seed)
+    random = Random(f"no service of {seed}")  # noqa: S311  (a schedule, not a secret)
+    faults = [*drawn.faults]
+    for node in range(1, drawn.nodes + 1):
+        at = random.randint(7 * SECOND, 12 * SECOND)
+        if random.random() < 0.5:
+            faults.append(Fault(at, Kind.UPLINK, node, ALL_OVER - at))
+        else:
+            faults.append(Fault(at, Kind.BREAK, node, ALL_OVER - at, ("START_SERVICE",)))
+            faults.append(Fault(at, Kind.SERVICE_ENDS, node))
+        if random.random() < 0.3:
+            at = random.randint(7 * SECOND, LAST_BEGIN)
+            faults.append(Fault(at, Kind.DISK_FULL, node, random.randint(SECOND, ALL_OVER - at)))
+    return drawn._replace(faults=tuple(sorted(faults, key=lambda fault: fault.at)), check_liveness=False)
 
 
 def draw_halted(seed: int) -> Schedule:

@@ -10,7 +10,7 @@ from coroctl.decision.mutation_flags import NO_MUTATION
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.types import NodeFailed
 from tests.schedules import scenario, schedule
-from tests.schedules.fence_schedule import draw_fenced, draw_halted
+from tests.schedules.fence_schedule import draw_fenced, draw_halted, draw_without_service
 from tests.sim.seeds import batches, quick
 
 
@@ -23,6 +23,13 @@ def broken(seeds: range) -> tuple[list[str], int]:
         made = cluster.checker.vms.made.values()
         failed += sum(isinstance(one.operation.change, NodeFailed) for one in made)
     return found, failed
+
+
+@pytest.mark.parametrize("seeds", [quick(0), *batches(1, 200)])
+def test_random_schedules_without_a_service_and_with_full_disks(seeds: range) -> None:
+    for seed in seeds:
+        result, _ = schedule.run(draw_without_service(seed))
+        assert not result.violations, f"seed {seed}: {result.violations[0]}"
 
 
 @pytest.mark.parametrize(("seeds", "failures"), [quick(13, 1), *batches(3, 1500, 3, size=100)])

@@ -132,7 +132,7 @@ def test_a_rebuilt_vm_runs_once_and_is_adopted(vm_cluster: VmCluster) -> None:
     lab.run(node, "systemctl", "start", "corolistener")
     cluster.wait_line(node, "hypervisor", since=marks)
     until(lambda: any("was replaced" in text for text in alarms(vm_cluster, node, "vm2")), 60, "the warning")
-    assert vm_cluster.runs_on("vm2") == [node]
+    assert vm_cluster.runs_on("vm2") == {node}
     assert vm_cluster.order("vm", "adopt", "vm2", node)
     assert vm_cluster.picture()["vm2"]["uuid"] == lab.run(node, "virsh", "domuuid", "vm2").strip() != former_uuid
     until(lambda: not alarms(vm_cluster, node, "vm2"), 60, "the alarms to end")
