@@ -94,8 +94,16 @@ def _replace_image(disk: ET.Element, layer: ET.Element) -> None:
     disk[:] = [*image, *(part for part in disk if part.tag not in _OF_THE_IMAGE)]
     disk.set("type", layer.get("type", "file"))
     if name := _format(layer):
-        driver = disk.find("driver")
-        (ET.SubElement(disk, "driver") if driver is None else driver).set("type", name)
+        _set_format(disk, name)
+
+
+def _set_format(disk: ET.Element, name: str) -> None:
+    if (driver := disk.find("driver")) is None:
+        driver = ET.SubElement(disk, "driver")
+    driver.set("type", name)
+    if name != "qcow2":  # With these settings, libvirt would refuse to define or to start the VM.
+        driver.attrib.pop("discard_no_unref", None)
+        driver[:] = [part for part in driver if part.tag != "metadata_cache"]
 
 
 def _add_disk(devices: ET.Element, disk: ET.Element, running: ET.Element) -> None:

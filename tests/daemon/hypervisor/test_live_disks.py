@@ -64,6 +64,17 @@ def test_a_pivot_takes_the_format_of_the_mirror():
     assert [source.attrib for source in moved.iter("source")] == [{"dev": "/dev/vg/a"}]
 
 
+@pytest.mark.parametrize(("image_format", "is_kept"), [("qcow2", True), ("raw", False)])
+def test_the_settings_of_qcow2_stay_only_with_that_format(image_format, is_kept):
+    tuned = "<driver type='qcow2' cache='none' discard_no_unref='on'><metadata_cache/></driver>"
+    stored = domain(disk("/a").replace("<driver type='qcow2'/>", tuned))
+    live = domain(disk("/b").replace("qcow2", image_format))
+    (driver,) = parsed(with_live_disks(stored, live)).iter("driver")
+    assert (driver.get("type"), driver.get("cache")) == (image_format, "none")
+    assert ("discard_no_unref" in driver.attrib) is is_kept
+    assert (driver.find("metadata_cache") is not None) is is_kept
+
+
 def test_a_reading_that_began_before_a_pivot_does_not_undo_it():
     found = Metadata("u", domain(disk("/a")), domain(disk("/a")), (), saved=False, process="1", transient=True)
     history = DiskHistory()
