@@ -35,7 +35,8 @@ class AutostartGuard:
 
     def switch_off(self, domains: Iterable[Domain], own: Mapping[str, ManagedVm]) -> None:
         """Begin to switch autostart off for each of these domains that has it, and whose UUID is in `own`."""
-        self._enabled = {shown.uuid: shown for shown in domains if shown.autostart and shown.uuid in own}
+        enabled = (shown for shown in domains if shown.autostart or shown.autostart_once)
+        self._enabled = {shown.uuid: shown for shown in enabled if shown.uuid in own}
         for uuid in self._enabled.keys() - self._switching:
             self._switching.add(uuid)
             self._tasks.begin(self._keep_trying(own[uuid]))
@@ -61,7 +62,8 @@ class AutostartGuard:
     def _warn(self, vm: ManagedVm, shown: Domain, why: str) -> None:
         if vm.uuid in self._failed:
             return
-        text = f"libvirtd starts it when this node boots: virsh autostart --disable {shown.name}"
+        options = "--disable" if shown.autostart else "--once --disable"
+        text = f"libvirtd starts it when this node boots: virsh autostart {options} {shown.name}"
         self._note("machine-autostart", machine=vm.name, text=text, why=why)
         self._failed[vm.uuid] = Notice(vm.name, f"it can run twice, because {text}")
         self._changed()

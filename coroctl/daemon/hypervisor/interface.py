@@ -72,6 +72,8 @@ class Domain(NamedTuple):
     """The most memory that the VM may have."""
     autostart: bool = False
     """libvirtd starts the VM by itself when the node boots."""
+    autostart_once: bool = False
+    """The same, at the next boot only. libvirt keeps the two settings apart."""
     transient: bool = False
     """The VM has no definition: libvirt forgets it when its process ends."""
 

@@ -10,7 +10,9 @@ from coroctl.daemon.hypervisor.state_files import Stamp, stamp
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-XML_FOLDERS = ("/etc/libvirt/qemu", "/etc/libvirt/qemu/autostart", "/run/libvirt/qemu")
+AUTOSTART_FOLDER = "/etc/libvirt/qemu/autostart"
+"""It also has a link NAME.xml.once after `virsh autostart --once`."""
+XML_FOLDERS = ("/etc/libvirt/qemu", AUTOSTART_FOLDER, "/run/libvirt/qemu")
 """Each has a file NAME.xml for a VM."""
 RECORD_FOLDERS = ("/var/lib/libvirt/qemu/snapshot", "/var/lib/libvirt/qemu/checkpoint")
 """Each has a folder NAME for a VM that has had such records."""
@@ -38,7 +40,11 @@ class LibvirtFiles:
 
 
 def _paths_of(name: str) -> list[str]:
-    return [*(f"{folder}/{name}.xml" for folder in XML_FOLDERS), *(f"{folder}/{name}" for folder in RECORD_FOLDERS)]
+    return [
+        *(f"{folder}/{name}.xml" for folder in XML_FOLDERS),
+        f"{AUTOSTART_FOLDER}/{name}.xml.once",
+        *(f"{folder}/{name}" for folder in RECORD_FOLDERS),
+    ]
 
 
 def _list_folder(folder: str) -> list[str]:

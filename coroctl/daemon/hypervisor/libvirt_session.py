@@ -203,11 +203,21 @@ class Session:
                 reason=self._reasons.get((number, reason), ""),
                 memory_mib=domain.maxMemory() // 1024,
                 autostart=persistent and bool(domain.autostart()),
+                autostart_once=persistent and self._has_autostart_once(domain),
                 transient=not persistent,
             )
         except self._virt.libvirtError as error:
             if error.get_error_code() == self._virt.VIR_ERR_NO_DOMAIN:
                 return None
+            raise
+
+    def _has_autostart_once(self, domain: Any) -> bool:
+        """Return True after `virsh autostart --once`. libvirtd and libvirt-python know of that from 11.2 on."""
+        try:
+            return hasattr(domain, "autostartOnce") and bool(domain.autostartOnce())
+        except self._virt.libvirtError as error:
+            if error.get_error_code() == self._virt.VIR_ERR_NO_SUPPORT:
+                return False
             raise
 
     def find(self, uuid: str) -> Any | None:
@@ -314,6 +324,8 @@ class Session:
         domain = self.need(uuid)
         if domain.isPersistent() and domain.autostart():
             domain.setAutostart(0)
+        if domain.isPersistent() and self._has_autostart_once(domain):
+            domain.setAutostartOnce(0)
 
     def settled(self, uuid: str) -> State:
         """Return the VM's state after all earlier changes, such as a start: the query of its job waits for them."""

@@ -32,9 +32,27 @@ def only_files(monkeypatch, tmp_path):
     """Nothing but the files under the returned folder, which stands for the root, has a VM read again."""
     folders = tuple(f"{tmp_path}{folder}" for folder in libvirt_files.XML_FOLDERS)
     monkeypatch.setattr(libvirt_files, "XML_FOLDERS", folders)
+    monkeypatch.setattr(libvirt_files, "AUTOSTART_FOLDER", f"{tmp_path}{libvirt_files.AUTOSTART_FOLDER}")
     monkeypatch.setattr(definition_watch, "LOOK_S", 0.01)
     monkeypatch.setattr(libvirt_driver, "READ_S", 1000)
     return tmp_path
+
+
+@pytest.fixture
+def autostart_once(monkeypatch):
+    """Add the setting of libvirt 11.2, which its test driver lacks. Returns its values by the names of the VMs."""
+    values = {}
+
+    def set_value(domain, value):
+        values[domain.name()] = value
+
+    monkeypatch.setattr(libvirt.virDomain, "autostartOnce", lambda domain: values.get(domain.name(), 0), raising=False)
+    monkeypatch.setattr(libvirt.virDomain, "setAutostartOnce", set_value, raising=False)
+    return values
+
+
+def refuse(*_):
+    raise libvirt.libvirtError("Read-only file system")
 
 
 def warnings(received):
@@ -87,6 +105,37 @@ async def test_the_autostart_link_makes_that_sooner(virsh, only_files, name):
         assert not virsh.lookupByName(name).autostart()
 
 
+async def test_autostart_for_the_next_boot_only_is_switched_off_too(virsh, only_files, autostart_once):
+    virsh.defineXML(VM.xml)
+    async with owning() as (side, received):
+        await come_to_rest(side, received)
+        autostart_once["vm1"] = 1
+        link = only_files / "etc/libvirt/qemu/autostart/vm1.xml.once"
+        link.parent.mkdir(parents=True)
+        link.touch()
+        await received.until(lambda: received.noted("machine-autostart-off machine=vm1"))
+        assert autostart_once == {"vm1": 0}
+
+
+async def test_the_warning_about_that_setting_names_its_own_command(virsh, autostart_once, monkeypatch):
+    virsh.defineXML(VM.xml)
+    autostart_once["vm1"] = 1
+    monkeypatch.setattr(libvirt.virDomain, "setAutostartOnce", refuse)
+    async with owning() as (_, received):
+        (warning,) = await received.until(lambda: warnings(received))
+        assert warning.endswith("virsh autostart --once --disable vm1")
+
+
+async def test_a_libvirtd_that_lacks_that_setting_is_no_fault(virsh, monkeypatch):
+    def lack_support(domain):
+        return domain.securityLabelList()  # The test driver has no such call.
+
+    monkeypatch.setattr(libvirt.virDomain, "autostartOnce", lack_support, raising=False)
+    async with owning() as (side, received):
+        await ordered(side, received, VmCommand.START, VM)
+        assert await received.until(lambda: received.seen("vm1") is Seen.RUNNING)
+
+
 def test_a_second_snapshot_changes_the_stamp_of_its_vm_alone(tmp_path, monkeypatch):
     monkeypatch.setattr(libvirt_files, "RECORD_FOLDERS", (str(tmp_path),))
     (tmp_path / "web").mkdir()
@@ -105,9 +154,6 @@ def test_a_second_snapshot_changes_the_stamp_of_its_vm_alone(tmp_path, monkeypat
 
 
 async def test_autostart_that_cannot_be_switched_off_is_a_warning_until_it_can(virsh, monkeypatch):
-    def refuse(*_):
-        raise libvirt.libvirtError("Read-only file system")
-
     monkeypatch.setattr(autostart, "AGAIN_S", 0.01)
     virsh.defineXML(VM.xml).setAutostart(1)
     set_autostart = libvirt.virDomain.setAutostart
