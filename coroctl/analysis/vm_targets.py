@@ -72,6 +72,8 @@ def immovable(vms: VmList, vm: VmView) -> Note | None:
     """Return why the master would refuse any move of the VM (`requests.immovable`)."""
     if vm.node in vm.renamed_on:
         return Note("vm-renamed", {"node": vm.node})
+    if vm.deleted:
+        return Note("vm-deleted", {"node": vm.node})
     # The VM may be running, and the move would then restart it although it could have been live.
     if vms.migrates and vm.node is not None and vm.seen == "unknown" and not vm.stopping:
         return Note("vm-state-unknown", {"node": vm.node})

@@ -90,6 +90,8 @@ class VmPowerProgress(VmProgress):
     def _is_meant(self, vm: VmView) -> bool:
         if not self._operation.all_vms:
             return vm.name == self._operation.vm
+        if vm.deleted:
+            return False
         if self._is_stop:
             return vm.wanted == "running" or vm.stopping or vm.seen == "running"
         # Without an earlier list, the VMs that the request has started cannot be told from the others.

@@ -46,3 +46,25 @@ def test_the_alarm_ends_when_the_vm_starts():
     cluster.run(4 * SECOND)
     assert list_waits(cluster) == []
     assert cluster.sim_nodes[1].vm_core.hypervisor.runs("a")
+
+
+NO_SERVICE = "8 break 1 START_SERVICE for=900\n8 break 3 START_SERVICE for=900\n8 service-ends 1\n"
+
+
+def test_a_holdup_is_named_while_the_nodes_take_turns():
+    hanging = "9 order-slow 1 START 900000\n9 order-slow 3 START 900000\n"
+    more = "5 guest 2 f g h i\n" + "".join(f"7 ask 1 MACHINE_ADOPT 2 {name}\n" for name in "fghi")
+    cluster = build(parse(f"{ADOPTED}{FOUR_MORE}{more}{NO_SERVICE}{hanging}10 off 2\n"))
+    cluster.run(50 * SECOND)
+    assert cluster.holder().state.claim.lease_id.term > 5
+    assert list_waits(cluster) == ["i is not started: it waits for a node to finish starting or removing other VMs"]
+
+
+def test_the_pauses_between_failed_starts_grow_while_the_nodes_take_turns():
+    failing = "9 order-fails 1 START\n9 order-fails 3 START\n"
+    cluster = build(parse(f"{ADOPTED}{NO_SERVICE}{failing}10 off 2\n"))
+    cluster.run(60 * SECOND)
+    assert cluster.holder().state.claim.lease_id.term > 5
+    unplaced = cluster.holder().vm_core.state.master.unplaced["a"]
+    assert unplaced.pauses > 2
+    assert unplaced.failure == "broken"

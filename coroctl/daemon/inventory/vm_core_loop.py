@@ -239,13 +239,21 @@ class VmCoreLoop:
         return Lookup(None, why, is_absent=is_listed and node not in having, namesakes=namesakes)
 
     async def find_copies(self, name: str) -> Lookup:
-        """Ask the other nodes for a process of a managed VM, if it is dormant (M10 c). Never raises."""
+        """Ask the other nodes for a managed VM's namesakes, and a dormant one's processes (M10 c). Never raises."""
         known = self.known()
         vm = known.vm_state.replica.inventory.vms.get(name) if known else None
-        if known is None or vm is None or not is_dormant(vm):
+        if known is None or vm is None:
             return Lookup()
+        answers = await self._unmanaged_by_host(known)
+        namesakes = tuple(
+            host
+            for host, answer in sorted(answers.items())
+            if host != vm.node and answer and any(other.name == name and other.state != "off" for other in answer.vms)
+        )
+        if not is_dormant(vm):
+            return Lookup(namesakes=namesakes)
         others = nodes_to_ask(known.facts, self._node, vm.node)
-        return Lookup(elsewhere=await self._search(others, Domain(vm.name, vm.uuid, Seen.OFF)))
+        return Lookup(elsewhere=await self._search(others, Domain(vm.name, vm.uuid, Seen.OFF)), namesakes=namesakes)
 
     async def _search(self, nodes: tuple[NodeId, ...], domain: Domain) -> tuple[tuple[NodeId, Seen], ...]:
         """Return the state of a VM's UUID on each of these nodes, within LOOK_S. Never raises."""

@@ -43,7 +43,7 @@ class Lookup(NamedTuple):
     is_absent: bool = False
     """The node has listed its VMs, and the one that was not found is not among them."""
     namesakes: tuple[NodeId, ...] = ()
-    """The other nodes that have an unmanaged VM of the name that was not found."""
+    """The other nodes with an unmanaged VM of that name. For a start, only those on which it has a process."""
 
 
 class Prediction(NamedTuple):

@@ -133,9 +133,18 @@ def _holder(subject: Subject) -> Iterator[Check]:
         yield safe("holder", "", NO_MASTER)
     elif subject.ctx.files.settings.is_witness(holder.node):
         yield safe("holder", "", f"the witness {subject.label(holder.node)} holds the lease; this change needs a host")
+    elif master_of(subject.ctx) == holder.node:
+        yield safe("holder", f"{subject.label(holder.node)} is master and will make the change", "")
+    elif _leads_only_as_master(subject, holder.node):
+        text = f"{subject.label(holder.node)} holds the lease, but its release makes this change only as master"
+        yield safe("holder", "", text)
     else:
-        role = "is master" if master_of(subject.ctx) == holder.node else "holds the lease,"
-        yield safe("holder", f"{subject.label(holder.node)} {role} and will make the change", "")
+        yield safe("holder", f"{subject.label(holder.node)} holds the lease, and will make the change", "")
+
+
+def _leads_only_as_master(subject: Subject, node: NodeId) -> bool:
+    """Return True if the node runs release 0.3.0 or earlier."""
+    return node in subject.facts.before_protocol_7 or subject.facts.report(node).release.startswith("0.3.")
 
 
 def way_back(subject: Subject, node: NodeId) -> str:
@@ -192,7 +201,9 @@ def _adoptable(subject: Subject) -> Iterator[Check]:
         yield Check("managed", Verdict.WARN, f"{text}; this one takes its place", safety=True)
     elif vm.node not in (subject.node, NOBODY) or (found is not None and found.domain.uuid != vm.uuid):
         text = f"another VM of that name is managed, {_where(subject, vm)}"
-        yield safe("managed", "", text)
+        is_other_vm = found is not None and found.domain.uuid != vm.uuid
+        way = f"; to manage this one instead, first run coroctl vm forget {shlex.quote(vm.name)}" if is_other_vm else ""
+        yield safe("managed", "", text + way)
     else:
         yield safe("managed", f"it is managed, {_where(subject, vm)}: its definition is read again", "")
 
@@ -258,12 +269,22 @@ def _target(subject: Subject) -> Iterator[Check]:
     epoch = known.facts.leader.term if known.facts.leader is not None else 0
     why = misfit(vm, subject.node, vm_status, epoch, suspended=is_suspended(subject, subject.node))
     why = CLOSED if known.facts.is_closed(subject.node) else why
-    if not why and subject.node in known.facts.replicas and not CANNOT_STORE.isdisjoint(subject.warnings(subject.node)):
-        why = NOT_STORING
+    why = why or _find_store_fault(subject)
     name = subject.label(subject.node)
     free = f", {vm_status.free_mib} MiB are free" if vm_status is not None else ""
     yield safe("target", "" if why else f"{name} can take it{free}", f"{name}: {why}{free if 'memory' in why else ''}")
     yield from portable(subject, vm, subject.node)
+
+
+def _find_store_fault(subject: Subject) -> str:
+    """Return why the master would give the node no VM, if that node warns of its disk; else an empty string."""
+    has_replica = subject.known is not None and subject.node in subject.known.facts.replicas
+    return NOT_STORING if has_replica and not CANNOT_STORE.isdisjoint(subject.warnings(subject.node)) else ""
+
+
+def _check_store(subject: Subject) -> Iterator[Check]:
+    if why := _find_store_fault(subject):
+        yield safe("target", "", f"{subject.name} on {subject.label(subject.node)}: {why}")
 
 
 def portable(subject: Subject, vm: ManagedVm, node: NodeId) -> Iterator[Check]:
@@ -532,7 +553,7 @@ def _count(number: int, does: str, do: str, none: str = "") -> str:
 EffectFinder = Callable[["Subject"], "Iterator[Effect]"]
 SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _inventory, view)
 VERBS: Mapping[ChangeKind, tuple[tuple[Finder, ...], EffectFinder]] = {
-    ChangeKind.VM_ADOPT: ((*SAFETY, _adoptable, _copies), _adopt),
+    ChangeKind.VM_ADOPT: ((*SAFETY, _adoptable, _copies, _check_store), _adopt),
     ChangeKind.VM_FORGET: ((*SAFETY, managed, _forgettable), _forget),
     ChangeKind.VM_MOVE: ((*SAFETY, managed, _target, _movable, _owner, _elsewhere), _move),
     ChangeKind.CONFIRM_DEAD: ((*SAFETY, _dead, _recovery), _confirm),

@@ -76,6 +76,11 @@ def was_undefined(subject: Subject, vm: ManagedVm) -> bool:
     return has_warning or undefined_vms.is_said_undefined(status_of(subject, vm.node), vm)
 
 
+def was_deleted(subject: Subject, vm: ManagedVm) -> bool:
+    """Return True if the owner says that it has neither a definition nor a process of the VM (M12 e)."""
+    return bool(undefined_vms.reported_code(status_of(subject, vm.node), vm))
+
+
 def was_replaced(subject: Subject, vm: ManagedVm) -> bool:
     """Return True if the owner says that another VM has taken this one's name (M12 d)."""
     return undefined_vms.reported_code(status_of(subject, vm.node), vm) == undefined_vms.REPLACED_CODE

@@ -17,6 +17,7 @@ from coroctl.daemon.preflight.vm_knowledge import (
     may_run,
     runs,
     status_of,
+    was_deleted,
     was_migrated_away,
     was_replaced,
     was_undefined,
@@ -40,7 +41,7 @@ def _concerned(subject: Subject) -> list[ManagedVm]:
     """Return the VMs that the request is about, by name. ``stop --all`` also waits for stops that are under way."""
     if not subject.is_for_all_vms:
         return [] if subject.vm is None else [subject.vm]
-    vms = [vm for _, vm in sorted(subject.inventory.vms.items())]
+    vms = [vm for _, vm in sorted(subject.inventory.vms.items()) if not was_deleted(subject, vm)]
     if subject.plan.verb is ChangeKind.VM_STOP:
         return [vm for vm in vms if should_be_stopped(vm) or vm.is_stopping]
     return [vm for vm in vms if vm.is_stopped_with_all]
@@ -209,6 +210,27 @@ def _elsewhere(subject: Subject) -> Iterator[Check]:
             yield Check("elsewhere", Verdict.FAIL if is_in_vain else Verdict.WARN, text, safety=True)
 
 
+def _check_deleted(subject: Subject) -> Iterator[Check]:
+    """Name the VMs that ``--all`` leaves out."""
+    deleted = [vm for _, vm in sorted(subject.inventory.vms.items()) if was_deleted(subject, vm)]
+    if subject.is_for_all_vms and deleted:
+        yield Check("managed", Verdict.WARN, f"{_are(deleted)} left out, as undefined with virsh", safety=True)
+
+
+def _check_namesakes(subject: Subject) -> Iterator[Check]:
+    """Check that no VM of the same name runs on another node: it may be a rebuilt one, with the same disks."""
+    vm = subject.vm
+    hosts = subject.looked_up.vm.namesakes
+    if vm is None or not hosts or _has_process(vm):
+        return
+    text = f"another VM named {vm.name} runs on {listed(map(subject.label, hosts))}, and may have the same disks"
+    if was_deleted(subject, vm):
+        adopt = f"coroctl vm adopt {shlex.quote(vm.name)} {vm_checks.as_argument(subject, hosts[0])}"
+        yield safe("copies", "", f"{text}: run {adopt}, or shut it down")
+    else:
+        yield Check("copies", Verdict.WARN, text, safety=True)
+
+
 def _whereabouts(subject: Subject, vm: ManagedVm) -> str:
     if was_replaced(subject, vm):
         adopt = f"coroctl vm adopt {shlex.quote(vm.name)} {vm_checks.as_argument(subject, vm.node)}"
@@ -334,8 +356,8 @@ def _all(subject: Subject, vms: Sequence[ManagedVm], done: str) -> str:
     return f"{plural(len(vms), 'VM')} {agreeing(len(vms), 'is', 'are')} {done}: {'; '.join(places)}"
 
 
-_COMMON = (*vm_checks.SAFETY, _releases, _managed, _owners, _elsewhere)
+_COMMON = (*vm_checks.SAFETY, _releases, _managed, _owners, _elsewhere, _check_deleted)
 VERBS = {
     ChangeKind.VM_STOP: ((*_COMMON, _has_run, _can_shut_down), _stop),
-    ChangeKind.VM_START: ((*_COMMON, _can_start, _copies, _memory, _ready), _start),
+    ChangeKind.VM_START: ((*_COMMON, _can_start, _copies, _check_namesakes, _memory, _ready), _start),
 }

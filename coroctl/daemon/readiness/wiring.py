@@ -111,8 +111,15 @@ def _other_hosts(daemon: Observed) -> list[NodeId]:
     """Return the nodes whose fence devices must report "on". A fenced one is asked as soon as it is resumed."""
     state = daemon.core_loop.state
     left_out = {daemon.ready.node, *(state.disk.wanted.decided.fenced if state else ())}
-    online = daemon.view.members if daemon.view and _priority(daemon) != 0 else ()
+    online = daemon.view.members if daemon.view and _may_fence(daemon) else ()
     return [node for node in online if node not in left_out and not daemon.file.now.cluster.is_witness(node)]
+
+
+def _may_fence(daemon: Observed) -> bool:
+    """Return True if this node may become master, or may recover VMs as a coordinator."""
+    vm_state = daemon.vm_service.core_loop.state
+    has_vms = vm_state is not None and bool(vm_state.replica.inventory.vms)
+    return _priority(daemon) != 0 or (has_vms and not daemon.file.now.cluster.is_witness(daemon.ready.node))
 
 
 def _fence_occasion(daemon: Observed) -> object:

@@ -224,6 +224,7 @@ def notices(
         own,
         master.unplaced,
         master.holdups,
+        master.opened,
         local.missing,
         local.spared,
         local.renamed,

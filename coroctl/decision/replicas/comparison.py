@@ -51,12 +51,21 @@ def review(ctx: StepContext) -> None:
         return
     if not ctx.replica.asking_since:
         ctx.replica = ctx.replica._replace(asking_since=ctx.now)
+    note_copies_ahead(ctx)
     waits_for = awaited(ctx) if ctx.environment.unfit in STILL_ABLE else ()
     if waits_for != ctx.replica.waits_for:
         ctx.replica = ctx.replica._replace(waits_for=waits_for)
         over(ctx, Alarm.POSITIONS)
     if waits_for and ctx.is_due(ctx.replica.asking_since + ALARM_US):
         alarm(ctx, Alarm.POSITIONS, " ".join(map(str, waits_for)))
+
+
+def note_copies_ahead(ctx: StepContext) -> None:
+    known = positions(ctx)
+    if ctx.instance.node in known:
+        ahead = {node for node, position in known.items() if is_ahead(ctx, position, known[ctx.instance.node])}
+        if not ahead <= ctx.replica.were_ahead:
+            ctx.replica = ctx.replica._replace(were_ahead=ctx.replica.were_ahead | ahead)
 
 
 def awaited(ctx: StepContext) -> tuple[NodeId, ...]:
@@ -81,7 +90,9 @@ def lacking(ctx: StepContext, now: Replication, known: Positions, not_ahead: set
         missing |= copies - not_ahead
     if too_few and now.master and now.master not in usable and flags.last_master_vouches:
         missing |= copies if now.master == ctx.instance.node else {now.master}
-    return missing if now.sync else missing | (known.keys() - not_ahead)
+    # A daemon that restarts withdraws its answer, but its copy still has the commits that a promotion would overwrite.
+    reachable = known.keys() | (ctx.replica.were_ahead & ctx.heard.keys())
+    return missing if now.sync else missing | (reachable - not_ahead)
 
 
 def majority_remembers(ctx: StepContext) -> bool:

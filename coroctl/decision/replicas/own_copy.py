@@ -32,7 +32,7 @@ def follow(ctx: StepContext) -> None:
     """Answer the newest holder if it asks, or follow it if it is confirmed."""
     in_use = ctx.files.settings.replica_sync is not None
     if ctx.replica.asking_since and not (in_use and is_asking(ctx)):
-        ctx.replica = ctx.replica._replace(asking_since=0, waits_for=(), abandoned=frozenset())
+        ctx.replica = ctx.replica._replace(asking_since=0, waits_for=(), were_ahead=frozenset(), abandoned=frozenset())
         over(ctx, Alarm.POSITIONS)
     if ctx.disk.wanted.in_doubt and (in_force.replication(ctx) is None or has_entry_of_master(ctx)):
         ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(in_doubt=False))

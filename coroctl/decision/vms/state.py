@@ -141,7 +141,7 @@ class AwaitedStore(NamedTuple):
 
 
 class Holdups(NamedTuple):
-    """What VMs that should run wait for, by name, and since when all of that is unchanged (master/holdups.py)."""
+    """What VMs that should run wait for, by name, and since when these are the same VMs (master/holdups.py)."""
 
     reasons: dict[str, str] = {}  # noqa: RUF012  (replaced, never changed)
     since: int = 0
@@ -172,6 +172,8 @@ class MasterState(NamedTuple):
     """The lease core was last told that a recovery is under way (I6)."""
     keeps_lease_from: int = 0
     """It is not told so before this time. This outlasts the lease."""
+    unacknowledged_since: int = 0
+    """Since when the lease is kept because a start waits for the replicas; 0 if it is not."""
 
 
 class OutgoingMigration(NamedTuple):
@@ -213,8 +215,10 @@ class UndefinedVm(NamedTuple):
     """The VM is not defined again under this grant."""
     xml_digest: int
     """Identifies the inventory's definition under that grant."""
+    is_gone: bool = False
+    """The VM had no process either, when libvirt last answered."""
     has_namesake: bool = False
-    """Another VM has the name now. This is not stored."""
+    """Another VM had its name then. This is not stored."""
 
 
 class LocalVms(NamedTuple):

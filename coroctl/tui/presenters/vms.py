@@ -188,11 +188,9 @@ def notes(view: View, vm_list: VmList | None, trouble: str) -> tuple[Note, ...]:
     if trouble:
         found.append(Note(f"no data: {trouble}", Tone.WARN))
     elif vm_list is not None and not vm_list.known and vm_list.vms:
-        why = (
-            "there is no master"
-            if view.snapshot.master is None
-            else f"{view.snapshot.viewer} is catching up with the master"
-        )
+        mastership = view.snapshot.mastership
+        is_led = view.snapshot.master is not None or (mastership is not None and mastership.lease is not None)
+        why = f"{view.snapshot.viewer} is catching up with the cluster" if is_led else "there is no master"
         found.append(Note(f"this list may be out of date: {why}", Tone.WARN))
     return tuple(found)
 

@@ -96,3 +96,9 @@ def test_a_host_with_a_full_disk_is_refused() -> None:
     reports = {NodeId(3): NodeReport((SharedAlarm("REPLICA_DISK"),))}
     refusal = objections(preflight(played(), MOVE, reports=reports))["target"]
     assert refusal.startswith("refuse: node 3: that node does not store the VM inventory")
+
+
+def test_a_coordinator_of_an_earlier_release_is_refused() -> None:
+    cluster = played("7 uplink 1 for=99\n7 uplink 2 for=99\n7 uplink 3 for=99\n")
+    reports = {cluster.holder().node: NodeReport(release="0.3.0")}
+    assert "only as master" in objections(preflight(cluster, MOVE, reports=reports))["holder"]

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from coroctl.daemon.preflight.inputs import Lookup
-from coroctl.decision.operator_requests import ChangeKind, Edit
+from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
+from coroctl.decision.operator_requests import ALL_VMS, ChangeKind, Edit
 from coroctl.decision.vms.events import DomainRead
 from coroctl.decision.vms.types import Domain, Seen
 from coroctl.model import NodeId
@@ -49,3 +50,24 @@ def test_the_former_vm_is_neither_started_nor_moved():
     assert start.endswith("run coroctl vm adopt a 2")
     move = objections(preflight(cluster, Edit(ChangeKind.VM_MOVE, NodeId(3), text="a")))["movable"]
     assert move.startswith("refuse: a: it was replaced")
+
+
+START = Edit(ChangeKind.VM_START, NodeId(0), text="a")
+
+
+@pytest.mark.parametrize(("story", "verdict"), [(DELETED, "refuse"), ("7 ask 1 MACHINE_STOP 0 a\n", "warn")])
+def test_a_start_names_a_running_namesake_on_another_host(story, verdict):
+    objection = objections(preflight(played(story), START, Lookup(namesakes=(NodeId(3),))))["copies"]
+    assert objection.startswith(f"{verdict}: another VM named a runs on node 3")
+
+
+def test_stopping_all_names_the_deleted_vm_and_leaves_it_out():
+    found = preflight(played(DELETED), Edit(ChangeKind.VM_STOP, NodeId(0), ALL_VMS))
+    assert objections(found) == {"managed": "warn: a is left out, as undefined with virsh"}
+    assert "1 VM is stopped: b on node 2" in effects(found)
+
+
+def test_a_host_with_a_full_disk_adopts_nothing():
+    reports = {NodeId(3): NodeReport((SharedAlarm("REPLICA_DISK"),))}
+    found = preflight(played(), adopt(3)._replace(text="c"), NEW_VM, reports=reports)
+    assert objections(found)["target"].startswith("refuse: c on node 3: that node does not store")

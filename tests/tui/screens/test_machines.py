@@ -129,7 +129,7 @@ def test_the_head_says_what_recovery_waits_for_and_who_failed() -> None:
     assert vms.count(VM_LIST, most=5)[0].text == "2 waiting, 1 paused, 1 starting, 2 running, 1 off since adoption"
     assert vms.count(VM_LIST._replace(vms=())) == ()
     old = vms.notes(view, VM_LIST._replace(known=False), "")
-    assert old[-1].text == "this list may be out of date: this node is catching up with the master"
+    assert old[-1].text == "this list may be out of date: this node is catching up with the cluster"
     alone = view._replace(snapshot=snapshot._replace(mastership=SERVED._replace(master=None)))
     assert vms.notes(alone, VM_LIST._replace(known=False), "")[-1].text.endswith(": there is no master")
 

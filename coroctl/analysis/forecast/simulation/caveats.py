@@ -63,8 +63,9 @@ def unknowns(world: World, found: Forecast, vms: VmList | None) -> Iterator[Note
             barred = (why for why in reasons if why.code == "barred-copy")
             yield from (why for why in barred if not question.gone.issuperset(why.fields["nodes"]))
     gone = [one.nodeid for one in snapshot.nodes if one.nodeid not in world.votes.members] or world.online
-    if world.vm_logs(VmEvent.FENCED) and master and not all(may_fence(snapshot, master, node) for node in gone):
-        yield Note("fence-agent-unusable", {"node": master.nodeid})
+    for caller in sorted({node for _, node, _ in world.vm_logs(VmEvent.FENCED)}):
+        if not all(may_fence(snapshot, snapshot.node(caller), node) for node in gone):
+            yield Note("fence-agent-unusable", {"node": caller})
 
 
 def _about_successor(snapshot: Snapshot, successor: Node) -> Iterator[Note]:

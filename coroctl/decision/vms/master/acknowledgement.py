@@ -17,11 +17,11 @@ from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm
 from coroctl.decision.vms.inventory import same_opening
 from coroctl.decision.vms.state import AwaitedStore
-from coroctl.decision.vms.types import NOTHING
+from coroctl.decision.vms.types import NOTHING, Seen, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.state import VmStepContext
-    from coroctl.decision.vms.types import Position
+    from coroctl.decision.vms.types import ManagedVm, Position
     from coroctl.model import NodeId
 
 LATE_US = SECOND
@@ -93,6 +93,12 @@ def is_left_behind(ctx: VmStepContext, node: NodeId) -> bool:
     Such a node is given no VM: after a restart of its daemon, it might not know that the VM is managed (M4, D2).
     """
     return node in find_behind(ctx, ctx.replica.acknowledged)
+
+
+def holds_up_start(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if the VM should run, and waits until its release or its grant is acknowledged."""
+    runs = (vm.seen, vm.seen_on) == (Seen.RUNNING, vm.node)
+    return vm.wanted is Wanted.RUNNING and not runs and vm.grant > ctx.replica.acknowledged
 
 
 def watch_replicas(ctx: VmStepContext) -> None:

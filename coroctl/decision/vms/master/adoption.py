@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import LogEvent, ReadDomain
-from coroctl.decision.vms.master import forgetting, other_copies, requests
+from coroctl.decision.vms.master import acknowledgement, forgetting, other_copies, requests
 from coroctl.decision.vms.node import undefined_vms
 from coroctl.decision.vms.types import Adopted, ManagedVm, Seen, Stop, Wanted
 
@@ -27,6 +27,8 @@ def begin_adoption(ctx: VmStepContext, request: VmRequest, known: ManagedVm | No
         requests.refuse(ctx, request, f"a VM of that name is managed, and node {known.node} has it")
     elif requests.vm_status_of(ctx, request.node) is None:
         requests.refuse(ctx, request, "that node is unreachable from the master")
+    elif acknowledgement.is_left_behind(ctx, request.node):
+        requests.refuse(ctx, request, requests.NOT_STORING)
     else:
         others = other_copies.nodes_to_ask(ctx.facts, ctx.instance.node, request.node)
         ctx.do(ReadDomain(requests.inquire(ctx, request), request.node, request.name, others))

@@ -297,7 +297,7 @@ def fenced(ctx: VmStepContext, event: Fenced) -> None:
     back_off = min(RETRY_US << min(call.failures, 10), RETRY_MAX_US)
     after = Call(0, call.begun, call.failures + 1, ctx.now + back_off, why)
     ctx.fences = ctx.fences._replace(calls={**ctx.fences.calls, node: after})
-    lease_keeping.note_failed_agent(ctx)
+    lease_keeping.let_turns_go_on(ctx)
     ctx.log(LogEvent.FENCING_FAILED, node=node, detail=why)
     ctx.alarm(Alarm.NOT_FENCED if event.on or event.off else Alarm.FENCING, str(node), why)
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import KeepLease
-from coroctl.decision.vms.master import dead_nodes
+from coroctl.decision.vms.master import acknowledgement, dead_nodes
 from coroctl.decision.vms.master.signs_of_life import signed_at
 from coroctl.decision.vms.types import WaitsFor
 
@@ -20,19 +20,36 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId
 
 AFTER_FAILURE_US = 60 * SECOND
-"""After a fence agent has failed, this node does not keep the lease for so long, whatever lease it holds by then."""
+"""After a wait that was in vain, this node does not keep the lease for so long, whatever lease it holds by then."""
+STORE_US = 15 * SECOND
+"""The lease is kept at most this long for replicas that are slow. With full disks, that wait would never end."""
 
 
 def note_recovery(ctx: VmStepContext) -> None:
-    is_needed = replication.leads(ctx) and _is_recovering(ctx) and ctx.is_due(ctx.master.keeps_lease_from)
+    awaits_replicas = _time_replicas(ctx)
+    is_recovering = replication.leads(ctx) and (awaits_replicas or _is_recovering(ctx))
+    is_needed = is_recovering and ctx.is_due(ctx.master.keeps_lease_from)
     if is_needed != ctx.master.keeps_lease:
         ctx.master = ctx.master._replace(keeps_lease=is_needed)
         ctx.do(KeepLease(is_needed))
 
 
-def note_failed_agent(ctx: VmStepContext) -> None:
-    """Let the service's turns go on: an agent that hangs would otherwise delay each of them by its time limit."""
+def let_turns_go_on(ctx: VmStepContext) -> None:
+    """Keep the lease for no recovery for a while: a wait that is in vain would otherwise delay every turn."""
     ctx.master = ctx.master._replace(keeps_lease_from=ctx.now + AFTER_FAILURE_US)
+
+
+def _time_replicas(ctx: VmStepContext) -> bool:
+    """Return True while the start of a VM waits for an acknowledgement, and note since when."""
+    vms = ctx.inventory.vms.values() if replication.leads(ctx) else ()
+    is_waiting = any(acknowledgement.holds_up_start(ctx, vm) for vm in vms)
+    is_timed = is_waiting and ctx.now >= ctx.master.keeps_lease_from
+    since = (ctx.master.unacknowledged_since or ctx.now) if is_timed else 0
+    if since != ctx.master.unacknowledged_since:
+        ctx.master = ctx.master._replace(unacknowledged_since=since)
+    if since and ctx.is_due(since + STORE_US):
+        let_turns_go_on(ctx)
+    return is_waiting
 
 
 def _is_recovering(ctx: VmStepContext) -> bool:

@@ -142,8 +142,10 @@ def immovable(vm: ManagedVm, owner_status: VmStatus | None, *, may_be_cold: bool
     """Return why the VM cannot leave its owner now, whatever the target; empty if it can."""
     if owner_status is not None and has_alias(owner_status, vm):
         return "it has another name in libvirt, so its definition would not move with it"
-    if undefined_vms.reported_code(owner_status, vm) == undefined_vms.REPLACED_CODE:
+    if (code := undefined_vms.reported_code(owner_status, vm)) == undefined_vms.REPLACED_CODE:
         return "it was replaced by a VM with the same name; first adopt that one"
+    if code:
+        return "it was undefined with virsh; first forget it, or define it again with coroctl vm start"
     if live_migration.is_in_doubt(vm) and not may_be_cold:
         return "its node has not reported whether it runs; try again, or use --cold to stop and start it"
     return ""
@@ -247,16 +249,29 @@ def answer_waiting(ctx: VmStepContext) -> None:
     for waiting in ctx.master.waiting:
         if not replication.leads(ctx):
             end_unknown(ctx, waiting, "the master's lease ended before enough replicas had stored it")
-        elif ctx.replica.acknowledged >= waiting.position:
+        elif ctx.replica.acknowledged >= waiting.position and not find_unaware(ctx, waiting):
             end(ctx, waiting.request, Verdict.OK, waiting.remark)
         elif ctx.now >= waiting.since + PATIENCE_US:
             nodes = ", ".join(map(str, acknowledgement.find_behind(ctx, waiting.position))) or "none is reachable"
-            end_unknown(ctx, waiting, f"too few replicas have stored it; these have not: {nodes}")
+            end_unknown(ctx, waiting, f"not stored yet by the replicas of these nodes: {nodes}")
         else:
             ctx.wake_at(waiting.since + PATIENCE_US)
             kept.append(waiting)
     if len(kept) < len(ctx.master.waiting):
         ctx.master = ctx.master._replace(waiting=tuple(kept))
+
+
+def find_unaware(ctx: VmStepContext, waiting: Waiting) -> list[NodeId]:
+    """I4: return the late replicas without which the operator could not act on an "ok". They keep quorum, and act."""
+    behind = acknowledgement.find_behind(ctx, waiting.position)
+    if waiting.request.verb is ChangeKind.VM_ADOPT:
+        # Until it has stored the adoption, that node may neither pause the VM (M4) nor count it for its watchdog (D2).
+        return [node for node in behind if node == waiting.request.node]
+    if waiting.request.verb is ChangeKind.VM_FORGET:
+        # A node that has not applied this would restart its VM, or destroy a copy that the operator starts (M3).
+        heard = replication.heard(ctx)
+        return [node for node in behind if node in heard and heard[node].vm_status.obeys < waiting.position]
+    return []
 
 
 def end_unknown(ctx: VmStepContext, waiting: Waiting, why: str) -> None:

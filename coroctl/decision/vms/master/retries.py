@@ -1,6 +1,7 @@
 """As master: VMs that no node could start, or define. What each one waits for, its alarm, and when it is tried again.
 
 This is kept in memory only. The next master begins with the shortest pause, and learns the reason from its first try.
+A node that gets the lease back goes on where it was, since nodes may take turns every few seconds (S6).
 """
 
 from __future__ import annotations
@@ -34,11 +35,11 @@ def is_due(ctx: VmStepContext, vm: ManagedVm) -> bool:
     known = ctx.master.unplaced.get(vm.name, Unplaced())
     if not known.retry_at:
         pause_s = PAUSES_S[min(known.pauses, len(PAUSES_S) - 1)]
+        known = Unplaced("", known.failure, known.pauses + 1, ctx.now + pause_s * SECOND, ctx.wall_s + pause_s)
+    if not known.why:
         what = "its start failed" if vm.wanted is Wanted.RUNNING else "it could not be defined"
         nodes = f"{what} on node {', '.join(map(str, sorted(vm.tried)))}"
-        why = f"{nodes}: {known.failure}" if known.failure else nodes
-        known = Unplaced(why, known.failure, known.pauses + 1, ctx.now + pause_s * SECOND, ctx.wall_s + pause_s)
-        announce(ctx, vm, known)
+        announce(ctx, vm, known._replace(why=f"{nodes}: {known.failure}" if known.failure else nodes))
     return ctx.is_due(known.retry_at)
 
 
@@ -71,10 +72,13 @@ def note(ctx: VmStepContext, name: str, unplaced: Unplaced) -> None:
 
 def forget_placed(ctx: VmStepContext) -> None:
     """End the alarms of VMs that wait no longer. An alarm stands during a new attempt, until that has succeeded."""
-    vms = ctx.inventory.vms if replication.leads(ctx) else {}
-    for name in sorted(ctx.master.unplaced):
+    vms = ctx.inventory.vms
+    for name, unplaced in sorted(ctx.master.unplaced.items()):
         if name not in vms or not waits(vms[name]):
             end(ctx, name)
+        elif not replication.leads(ctx):
+            note(ctx, name, unplaced._replace(why=""))
+            ctx.over(Alarm.NOT_PLACED, name)
 
 
 def waits(vm: ManagedVm) -> bool:

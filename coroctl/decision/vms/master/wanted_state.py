@@ -29,17 +29,22 @@ def should_be_stopped(vm: ManagedVm) -> bool:
     return vm.wanted is Wanted.RUNNING or (vm.seen is Seen.RUNNING and not vm.is_stopping)
 
 
+def is_deleted(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """M12 (c): return True if `--all` leaves the VM out, or it would bring back what an operator has deleted."""
+    return bool(reported_code(requests.vm_status_of(ctx, vm.node), vm))
+
+
 def stop_all(ctx: VmStepContext, request: VmRequest) -> None:
     """Stop the VMs that run. Those that are stopped already keep the record of how they were."""
     for _, vm in sorted(ctx.inventory.vms.items()):
-        if should_be_stopped(vm):
+        if should_be_stopped(vm) and not is_deleted(ctx, vm):
             want_off(ctx, vm, Stop.REQUESTED_WITH_ALL, request.actor)
     requests.wait(ctx, request, ctx.inventory.position)
 
 
 def start_all(ctx: VmStepContext, request: VmRequest) -> None:
     for _, vm in sorted(ctx.inventory.vms.items()):
-        if vm.is_stopped_with_all:
+        if vm.is_stopped_with_all and not is_deleted(ctx, vm):
             want_running(ctx, vm, request.actor)
     requests.wait(ctx, request, ctx.inventory.position)
 

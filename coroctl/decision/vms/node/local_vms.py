@@ -226,8 +226,8 @@ def start_or_resume(ctx: VmStepContext, vm: ManagedVm) -> None:
         forget_paused(ctx, vm.name)
     if vm.name in ctx.local.given_up:
         return
-    if undefined_vms.deletion_code(ctx, vm) == undefined_vms.REPLACED_CODE:
-        # M12 (d): the next owner would start it beside its replacement, which may have the same disks.
+    if undefined_vms.deletion_code(ctx, vm):
+        # M12 (c, d): the next owner would start it beside a replacement, which may have the same disks.
         keep_running(ctx, vm, domain)
     elif vm.to not in (NOBODY, ctx.instance.node) and vm.live == NOTHING:
         if vm.name in ctx.local.remembered.paused:

@@ -1,7 +1,7 @@
 """What a node keeps on its disk about VMs: which it owns, has paused (M4), or has found renamed or undefined (M12).
 
-`RememberedVms.managed` holds three kinds of entries: NAME, NAME/UUID for a renamed VM, and /NAME/UUID/EPOCH/SEQ/DIGEST
-for an undefined one. libvirt allows no slash in a name, so a release that does not know a kind ignores it.
+`RememberedVms.managed` holds three kinds of entries: NAME, NAME/UUID for a renamed VM, and for an undefined VM
+/NAME/UUID/EPOCH/SEQ/DIGEST/GONE. libvirt allows no slash in a name, so a release ignores a kind that it does not know.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from coroctl.decision.vms.state import UndefinedVm
 from coroctl.decision.vms.types import Position
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from coroctl.decision.vms.state import VmStepContext
 
 STORE_AGAIN_US = SECOND
-UNDEFINED_ENTRY = re.compile(r"/(?P<name>[^/]+)/(?P<uuid>[^/]+)/(?P<epoch>\d+)/(?P<seq>\d+)/(?P<digest>\d+)")
+UNDEFINED_ENTRY = re.compile(
+    r"/(?P<name>[^/]+)/(?P<uuid>[^/]+)/(?P<epoch>\d+)/(?P<seq>\d+)/(?P<digest>\d+)/(?P<gone>[01])"
+)
 
 
 def uuids(remembered: RememberedVms) -> dict[str, str]:
@@ -36,13 +36,12 @@ def read_undefined(remembered: RememberedVms) -> dict[str, UndefinedVm]:
 
 
 def _make_note(match: re.Match[str]) -> UndefinedVm:
-    return UndefinedVm(match["uuid"], Position(int(match["epoch"]), int(match["seq"])), int(match["digest"]))
+    grant = Position(int(match["epoch"]), int(match["seq"]))
+    return UndefinedVm(match["uuid"], grant, int(match["digest"]), is_gone=match["gone"] == "1")
 
 
-def _format_undefined(notes: Mapping[str, UndefinedVm]) -> set[str]:
-    return {
-        f"/{name}/{note.uuid}/{note.grant.epoch}/{note.grant.seq}/{note.xml_digest}" for name, note in notes.items()
-    }
+def _format_note(name: str, note: UndefinedVm) -> str:
+    return f"/{name}/{note.uuid}/{note.grant.epoch}/{note.grant.seq}/{note.xml_digest}/{int(note.is_gone)}"
 
 
 def names(remembered: RememberedVms) -> frozenset[str]:
@@ -67,7 +66,8 @@ def _collect_entries(ctx: VmStepContext) -> RememberedVms:
         entries = own | renamed
     else:
         entries = {entry for entry in local.remembered.managed if not entry.startswith("/")}
-    return RememberedVms(frozenset(entries | _format_undefined(local.undefined)), paused)
+    undefined = {_format_note(name, note) for name, note in local.undefined.items()}
+    return RememberedVms(frozenset(entries | undefined), paused)
 
 
 def store_remembered(ctx: VmStepContext) -> None:

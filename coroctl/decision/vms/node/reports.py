@@ -39,11 +39,11 @@ def list_deletions(ctx: VmStepContext) -> list[Report]:
     """M12 (e): return reports of the own VMs that were undefined and are off. Those that should run come first."""
     vms = (vm for name in sorted(ctx.local.undefined) if (vm := ctx.inventory.vms.get(name)) is not None)
     # M10 (a): a report "off" would end a stop request, although a start may be under way.
-    settled = (vm for vm in vms if vm.node == ctx.instance.node and vm.seen is Seen.OFF and not vm.is_stopping)
+    settled = (vm for vm in vms if vm.node == ctx.instance.node and not vm.is_stopping)
     return [
-        Report(vm.name, vm.grant, Seen.OFF, why=code)
+        Report(vm.name, vm.grant, seen_of(ctx, vm), why=code)
         for vm in sorted(settled, key=lambda vm: vm.wanted is Wanted.OFF)
-        if (code := undefined_vms.deletion_code(ctx, vm))
+        if (code := undefined_vms.deletion_code(ctx, vm)) and vm.name not in ctx.local.given_up
     ]
 
 
@@ -98,7 +98,7 @@ def notices(master: MasterState, local: LocalVms) -> list[Notice]:
     """Return this node's notices about VMs, the worst first."""
     waiting = sorted((name, one) for name, one in master.unplaced.items() if one.why)
     unplaced = (Notice(name, one.why, unplaced=one.should_run, retry_s=one.retry_s) for name, one in waiting)
-    stalled = sorted(master.holdups.reasons.items()) if master.holdups.are_stalled else ()
+    stalled = sorted(master.holdups.reasons.items()) if master.opened and master.holdups.are_stalled else ()
     held_up = (Notice(name, why, unplaced=True) for name, why in stalled)
     missing = (Notice(name, strays.MISSING) for name in local.missing)
     spared = (Notice(name, dormant.SPARED) for name in local.spared)

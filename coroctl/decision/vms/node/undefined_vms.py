@@ -38,16 +38,19 @@ REPLACED_CODE = "replaced"
 
 
 def note_removals(ctx: VmStepContext, former: Mapping[str, Domain]) -> None:
-    """Record each own VM that had a definition among the `former` domains, and has lost it to somebody else."""
-    removed = {
-        vm.name: _make_note(vm)
-        for vm in ctx.inventory.owned(ctx.instance.node)
-        if not _is_defined(domain_of(ctx, vm))
-        and _is_defined(find_domain(former, vm))
-        and not _may_be_removed_here(ctx, vm)
-    }
-    if removed:
-        ctx.local = ctx.local._replace(undefined={**ctx.local.undefined, **removed})
+    """Record each own VM that had a definition among the `former` domains, and has lost it to somebody else.
+
+    Also record which of the undefined VMs have no process, which is reported even while libvirt does not answer.
+    """
+    notes = dict(ctx.local.undefined)
+    for vm in ctx.inventory.owned(ctx.instance.node):
+        domain = domain_of(ctx, vm)
+        if not _is_defined(domain) and _is_defined(find_domain(former, vm)) and not _may_be_removed_here(ctx, vm):
+            notes[vm.name] = _make_note(vm)
+        if (note := notes.get(vm.name)) is not None:
+            notes[vm.name] = note._replace(is_gone=_is_gone(domain))
+    if notes != ctx.local.undefined:
+        ctx.local = ctx.local._replace(undefined=notes)
 
 
 def review_notes(ctx: VmStepContext) -> None:
@@ -57,10 +60,10 @@ def review_notes(ctx: VmStepContext) -> None:
         return
     notes = {}
     for vm in ctx.inventory.owned(ctx.instance.node):
-        if is_replaced(ctx, vm):
-            notes[vm.name] = _make_note(vm)._replace(has_namesake=True)
-        elif (note := _continue_note(ctx, vm)) is not None:
-            notes[vm.name] = note
+        has_namesake = is_replaced(ctx, vm)
+        note = _make_note(vm) if has_namesake else _continue_note(ctx, vm)
+        if note is not None:
+            notes[vm.name] = note._replace(is_gone=_is_gone(domain_of(ctx, vm)), has_namesake=has_namesake)
     if notes != ctx.local.undefined:
         ctx.local = ctx.local._replace(undefined=notes)
 
@@ -71,13 +74,16 @@ def _continue_note(ctx: VmStepContext, vm: ManagedVm) -> UndefinedVm | None:
     if note is None or note.uuid != vm.uuid or vm.seen_on != ctx.instance.node or _is_defined(domain_of(ctx, vm)):
         return None
     # Storing the VM's live disks renews its grant, too (M7), but is no request to define it again.
-    if note.xml_digest != _digest_xml(vm):
-        return _make_note(vm)
-    return note._replace(has_namesake=False)
+    return note if note.xml_digest == _digest_xml(vm) else _make_note(vm)
 
 
 def _make_note(vm: ManagedVm) -> UndefinedVm:
     return UndefinedVm(vm.uuid, vm.grant, _digest_xml(vm))
+
+
+def _is_gone(domain: Domain | None) -> bool:
+    """Return True if libvirt has nothing of the VM. It is shown as transient until its last disks are stored."""
+    return domain is None or (domain.transient and domain.seen is Seen.OFF)
 
 
 def _digest_xml(vm: ManagedVm) -> int:
@@ -110,9 +116,9 @@ def stays_undefined(ctx: VmStepContext, vm: ManagedVm) -> bool:
 
 def deletion_code(ctx: VmStepContext, vm: ManagedVm) -> str:
     """Return the `Report.why` of an own VM that stays undefined and has no process; empty for any other VM."""
-    if ctx.local.domains is None or not stays_undefined(ctx, vm) or domain_of(ctx, vm) is not None:
+    if not stays_undefined(ctx, vm) or not (note := ctx.local.undefined[vm.name]).is_gone:
         return ""
-    return REPLACED_CODE if is_replaced(ctx, vm) else DELETED_CODE
+    return REPLACED_CODE if note.has_namesake else DELETED_CODE
 
 
 def list_notices(local: LocalVms) -> list[Notice]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.settings import MS, SECOND
 from coroctl.decision.vms.actions import DisarmWatchdog, LogEvent, VmCommand
 from coroctl.decision.vms.state import WatchdogState
-from coroctl.decision.vms.types import NOTHING, LastHeard, Wanted
+from coroctl.decision.vms.types import NOTHING, LastHeard, Seen, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.facts import Facts
@@ -39,6 +39,7 @@ def may_feed(vm_state: VmState, facts: Facts) -> bool:
     unknown = local.domains is None and bool(local.remembered.managed)
     holds = facts.has_resources or unknown or vm_state.vm_status.running > 0
     holds = holds or (may_be_starting(vm_state) and vm_state.instance.mutation_flags.start_counts_for_watchdog)
+    holds = holds or may_have_unknown_vm(vm_state, facts)
     quorate = facts.quorate and has_heard_majority(vm_state, facts)
     return quorate or not holds or not vm_state.instance.mutation_flags.feed_needs_quorum
 
@@ -54,6 +55,13 @@ def may_be_starting(vm_state: VmState) -> bool:
     if inventory.position == NOTHING:
         return bool(vm_state.local.remembered.managed)
     return any(vm.wanted is Wanted.RUNNING or vm.is_stopping for vm in inventory.owned(vm_state.instance.node))
+
+
+def may_have_unknown_vm(vm_state: VmState, facts: Facts) -> bool:
+    """Return True if this node runs any guest, and has heard of operations that it lacks: one may be its adoption."""
+    is_behind = any(fact.vm_status.head > vm_state.replica.inventory.position for fact in facts.nodes.values())
+    domains = (vm_state.local.domains or {}).values()
+    return is_behind and any(domain.seen is not Seen.OFF for domain in domains)
 
 
 def has_heard_majority(vm_state: VmState, facts: Facts) -> bool:
