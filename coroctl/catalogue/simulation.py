@@ -34,7 +34,7 @@ _WHY_NOT_RUNNING: Final = {
     "host-failed": "a start has failed on {nodes:nodes}",
     "host-full": "{nodes:nodes} {nodes:verb has/have} too little free memory",
     "vm-renamed": "renamed in libvirt on {node:node}",
-    "vm-deleted": "undefined with virsh on {node:node}; coroctl vm forget removes it",
+    "vm-deleted": "undefined with virsh on {node:node}; adopt its replacement, or forget it",
     "vm-state-unknown": "the state on {node:node} is not known",
 }
 _EFFECTS: Final = {

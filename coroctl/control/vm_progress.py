@@ -42,12 +42,17 @@ class VmProgress:
         self._before = self._states()
         self._position = self._where()
         """The newest inventory operation before the change: until there is a newer one, `stayed` is outdated."""
+        self._departing: VmView | None = None
+        """The VM as it was first seen on its way to the target of this move."""
 
     def take(self, latest: VmList | None) -> list[str]:
         """Return what is new in the list, in words."""
         self._latest = latest or self._latest
         now, before = self._states(), self._before
         self._before = now
+        known = self._vms().get(self._operation.vm)
+        if self._departing is None and known is not None and known.moving_to == self._operation.node:
+            self._departing = known
         return [f"{name}: {state}" for name, state in sorted(now.items()) if before.get(name) != state]
 
     def under_way(self) -> bool:
@@ -56,12 +61,14 @@ class VmProgress:
         return self._operation.action is ChangeKind.VM_MOVE and known is not None and known.live
 
     def failure(self) -> str:
-        """Return why an accepted live migration has failed; empty if it has not."""
+        """Return why an accepted move was withdrawn; empty if it has not."""
         known = self._vms().get(self._operation.vm)
         if self._operation.action is not ChangeKind.VM_MOVE or known is None or self._where() == self._position:
             return ""
-        stays = known.stayed and not known.moving_to
-        return f"{known.name} was not moved from {self._node(known.node)}: {known.stayed}" if stays else ""
+        # Without a change of owner since, the VM has not merely returned from a target that could not start it.
+        is_cancelled = self._departing is not None and self._departing.last_move == known.last_move
+        why = known.stayed or ("the move was cancelled" if is_cancelled else "")
+        return f"{known.name} was not moved from {self._node(known.node)}: {why}" if why and not known.moving_to else ""
 
     def is_in_vain(self) -> bool:
         """Return True if waiting cannot show more, because the target of a move has failed to start the VM."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coroctl.analysis.alarms import alarms
-from coroctl.decision.vms.types import LACKS, NOTICES_MAX, OWNER_LACKS, WHY_MAX
+from coroctl.decision.vms.types import LACKS, NOTICES_MAX, OWNER_LACKS, REPLACED, WHY_MAX
 from coroctl.model import NodeId, Trouble, VmNotice, VmSummary
 from tests.alarms.test_alarms import WELL
 
@@ -47,3 +47,7 @@ def test_the_list_on_the_node_is_advised_only_if_it_may_say_more() -> None:
     assert advice(VmNotice("db", TWO, "x" * WHY_MAX)).endswith(more)
     assert advice(*(VmNotice(f"vm{number}", TWO, "it is paused") for number in range(NOTICES_MAX))).endswith(more)
     assert "coroctl vms" not in advice(VmNotice("db", NodeId(WELL.local or 0), "x" * WHY_MAX))
+
+
+def test_a_rebuilt_vm_is_to_be_adopted() -> None:
+    assert advice(VmNotice("my db", TWO, REPLACED)).endswith("run coroctl vm adopt 'my db' n2")

@@ -68,3 +68,17 @@ def test_the_pauses_between_failed_starts_grow_while_the_nodes_take_turns():
     unplaced = cluster.holder().vm_core.state.master.unplaced["a"]
     assert unplaced.pauses > 2
     assert unplaced.failure == "broken"
+
+
+def test_a_failing_fence_agent_is_shown_in_every_turn():
+    story = f"{ADOPTED}{NO_SERVICE}9 agent 2 fails\n10 off 2\n".replace("fencing=agent", "fencing=agent lease=4000")
+    cluster = build(parse(story))
+    cluster.run(45 * SECOND)
+    terms = set()
+    for _ in range(20):
+        cluster.run(SECOND)
+        holder = cluster.holder()
+        if holder is not None and holder.vm_core.state.master.opened:
+            terms.add(holder.state.claim.lease_id.term)
+            assert [(wait.node, wait.why) for wait in holder.vm_core.state.vm_status.waits] == [(2, "no route to host")]
+    assert len(terms) > 2

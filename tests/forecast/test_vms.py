@@ -184,3 +184,6 @@ def test_a_vm_that_was_deleted_with_virsh_is_not_promised():
     cluster.sim_nodes[2].vm_core.hypervisor.drop("a")
     cluster.run(SECOND)
     assert list(targets(forecast_loss(cluster.holder(), 2))) == ["b"]
+    cluster.sim_nodes[2].vm_core.hypervisor.drop("b")
+    cluster.run(SECOND)
+    assert "vms-off-reassigned" in [note.code for note in forecast_loss(cluster.holder(), 2).effects]

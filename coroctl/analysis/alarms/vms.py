@@ -9,7 +9,7 @@ from coroctl.analysis.alarms.corolistener import lacks_quorum
 from coroctl.catalogue.alarms import reported_fields, reported_row
 from coroctl.catalogue.alarms.short import HEADLINE_CELLS, SHORT
 from coroctl.catalogue.row import fill
-from coroctl.decision.vms.types import LACKS, NOTICES_MAX, OWNER_LACKS, WAITS, WHY_MAX
+from coroctl.decision.vms.types import LACKS, NOTICES_MAX, OWNER_LACKS, REPLACED, WAITS, WHY_MAX
 from coroctl.words import agreeing, and_more, plural
 
 if TYPE_CHECKING:
@@ -39,16 +39,7 @@ def about_vms(snapshot: Snapshot, now: float) -> Iterator[Finding]:
         no_quorum = not snapshot.quorate or (node is not None and lacks_quorum(node))
         key = "machines.paused/no-quorum" if no_quorum else "machines.paused"
         yield found(key, nodeid, count=count, vms=_named(names, count))
-    for notice in summary.notices:
-        if notice.unplaced and notice.text.startswith(WAITS):
-            yield found("machines.not-placed/waits", None, vm=notice.machine, why=notice.text)
-        elif notice.unplaced:
-            attempt = next_attempt(notice.retry_s, now)
-            yield found("machines.not-placed/retry", None, vm=notice.machine, why=notice.text, attempt=attempt)
-        else:
-            key = "machines.warning/lacks" if notice.text.startswith((LACKS, OWNER_LACKS)) else "machines.warning"
-            more = notice.node if _may_be_incomplete(notice, summary, snapshot) else None
-            yield found(key, notice.node, vm=notice.machine, why=notice.text, more=more)
+    yield from (_describe_notice(notice, summary, snapshot, now) for notice in summary.notices)
     # The waits and the notices say more than these.
     said = {("NOT_PLACED", notice.machine) for notice in summary.notices if notice.unplaced}
     for trouble in summary.troubles:
@@ -56,6 +47,19 @@ def about_vms(snapshot: Snapshot, now: float) -> Iterator[Finding]:
             yield found("machines", trouble.node, detail=trouble.text, which=trouble.code.lower().replace("_", "-"))
         elif trouble.code != "NOT_RECOVERED" and (trouble.code, trouble.about) not in said:
             yield found(row.key, trouble.node, **reported_fields(trouble.about))
+
+
+def _describe_notice(notice: VmNotice, summary: VmSummary, snapshot: Snapshot, now: float) -> Finding:
+    if notice.unplaced and notice.text.startswith(WAITS):
+        return found("machines.not-placed/waits", None, vm=notice.machine, why=notice.text)
+    if notice.unplaced:
+        attempt = next_attempt(notice.retry_s, now)
+        return found("machines.not-placed/retry", None, vm=notice.machine, why=notice.text, attempt=attempt)
+    if notice.text == REPLACED:
+        return found("machines.warning/replaced", notice.node, vm=notice.machine)
+    key = "machines.warning/lacks" if notice.text.startswith((LACKS, OWNER_LACKS)) else "machines.warning"
+    more = notice.node if _may_be_incomplete(notice, summary, snapshot) else None
+    return found(key, notice.node, vm=notice.machine, why=notice.text, more=more)
 
 
 def _may_be_incomplete(notice: VmNotice, summary: VmSummary, snapshot: Snapshot) -> bool:

@@ -164,7 +164,8 @@ def _left_away(situation: Situation, trips: Sequence[Trip]) -> Iterator[Check]:
 
 def _stopped(trips: Sequence[Trip]) -> Iterator[Check]:
     """Refuse now what the check ``elsewhere`` of each move would refuse."""
-    if names := _names(one.vm.name for one in trips if one.vm.state == "stopped" and one.vm.moving_to is None):
+    vms = (trip.vm for trip in trips if not trip.vm.deleted)
+    if names := _names(vm.name for vm in vms if vm.state == "stopped" and vm.moving_to is None):
         text = f"stopped, and perhaps running on another host after virsh migrate: {names}; see coroctl vms"
         yield Check("elsewhere", Verdict.FAIL, text, safety=True)
 

@@ -41,7 +41,7 @@ class AutostartGuard:
             self._switching.add(uuid)
             self._tasks.begin(self._keep_trying(own[uuid]))
 
-    def warnings(self) -> list[Notice]:
+    def list_warnings(self) -> list[Notice]:
         return [notice for uuid, notice in self._failed.items() if uuid in self._enabled]
 
     async def close(self) -> None:

@@ -35,7 +35,7 @@ def with_live_disks(xml: str, live_xml: str) -> str:
             _add_disk(devices, disk, running)
         elif not _has_same_images(stored[target], disk):
             _replace_image(stored[target], disk)
-    return xml if ET.tostring(domain) == before else _text(domain)
+    return xml if ET.tostring(domain) == before else _format_domain(domain)
 
 
 def with_live_images(xml: str, live_xml: str, targets: Collection[str]) -> str:
@@ -45,7 +45,7 @@ def with_live_images(xml: str, live_xml: str, targets: Collection[str]) -> str:
     live = disks_by_target(parsed(live_xml))
     for target in targets:
         _replace_image(stored[target], live[target])
-    return _text(domain)
+    return _format_domain(domain)
 
 
 def with_pivot(live_xml: str, target: str, path: str) -> str:
@@ -67,23 +67,25 @@ def with_pivot(live_xml: str, target: str, path: str) -> str:
     for chain in layer.findall("backingStore"):  # That of a mirror may be incomplete. libvirt reads the image's header.
         layer.remove(chain)
     _replace_image(disk, layer)
-    return _text(domain)
+    return _format_domain(domain)
 
 
 def _has_same_images(stored: ET.Element, live: ET.Element) -> bool:
     """Compare the backing chains as far as the definition names them; libvirt reads the rest from the images."""
-    pairs = zip(_chain(stored), _chain(live), strict=False)
-    return all(image_name(ours) == image_name(theirs) and _format(ours) == _format(theirs) for ours, theirs in pairs)
+    pairs = zip(_walk_chain(stored), _walk_chain(live), strict=False)
+    return all(
+        image_name(ours) == image_name(theirs) and _find_format(ours) == _find_format(theirs) for ours, theirs in pairs
+    )
 
 
-def _chain(disk: ET.Element) -> Iterator[ET.Element]:
+def _walk_chain(disk: ET.Element) -> Iterator[ET.Element]:
     layer: ET.Element | None = disk
     while layer is not None:
         yield layer
         layer = layer.find("backingStore")
 
 
-def _format(layer: ET.Element) -> str:
+def _find_format(layer: ET.Element) -> str:
     """Return the format of a layer's image; empty if it has no image, as an empty drive or the end of a chain."""
     named = layer.find("driver" if layer.tag == "disk" else "format")
     return "" if named is None or not image_name(layer) else named.get("type", "")
@@ -93,7 +95,7 @@ def _replace_image(disk: ET.Element, layer: ET.Element) -> None:
     image = [part for part in layer if part.tag in _OF_THE_IMAGE]
     disk[:] = [*image, *(part for part in disk if part.tag not in _OF_THE_IMAGE)]
     disk.set("type", layer.get("type", "file"))
-    if name := _format(layer):
+    if name := _find_format(layer):
         _set_format(disk, name)
 
 
@@ -122,5 +124,5 @@ def _add_disk(devices: ET.Element, disk: ET.Element, running: ET.Element) -> Non
         devices.append(device)
 
 
-def _text(domain: ET.Element) -> str:
+def _format_domain(domain: ET.Element) -> str:
     return ET.tostring(domain, encoding="unicode") + "\n"

@@ -158,7 +158,7 @@ class NodeHypervisor:
         Of a VM that is not managed yet only the XML is read; the rest follows its adoption as a change (M7).
         """
         named = await self._driver.named(name)
-        if named is None and (vanished := self._vanished().get(name)) is not None:
+        if named is None and (vanished := self._list_vanished().get(name)) is not None:
             return DomainRead(0, vanished, vanished.definition, vanished.memory_mib)
         if named is None:
             raise HypervisorError(f"read {name}: is not defined here")
@@ -271,22 +271,22 @@ class NodeHypervisor:
             return
         domains: events.Hypervisor | events.HypervisorGone = events.HypervisorGone()
         if isinstance(self._last, DomainList):
-            described = tuple(domain(shown, self._reading(shown)) for shown in self._last.domains)
-            domains = events.Hypervisor((*described, *self._vanished().values()), self._last.free_mib)
+            described = tuple(domain(shown, self._find_reading(shown)) for shown in self._last.domains)
+            domains = events.Hypervisor((*described, *self._list_vanished().values()), self._last.free_mib)
         if domains != self._told_domains:
             self._told_domains = domains
             self._post_event(domains)
-        urgent = (*self._archives.warnings(self._vms), *self._autostart.warnings(), *self._stuck())
+        urgent = (*self._archives.list_warnings(self._vms), *self._autostart.list_warnings(), *self._stuck())
         warnings = (*urgent, *self._notices.of(self._own), *self._watch.warnings())
         inspection = events.Inspected(warnings, self._watch.lacking)
         if inspection != self._told_inspection:
             self._told_inspection = inspection
             self._post_event(inspection)
 
-    def _reading(self, shown: hypervisor.Domain) -> Reading | None:
+    def _find_reading(self, shown: hypervisor.Domain) -> Reading | None:
         return self._definitions.readings.get(shown.name) if self._is_managed(shown) else None
 
-    def _vanished(self) -> dict[str, Domain]:
+    def _list_vanished(self) -> dict[str, Domain]:
         """Return the VMs that ended while they were undefined, on disks that the inventory does not have yet, by name.
 
         The VM core sees them as off and transient, and so has their definitions stored (M7), although libvirt has none.
@@ -390,7 +390,7 @@ class NodeHypervisor:
         if before is not None and before.state is State.RUNNING:
             self._note("machine-copy-powered-off", machine=vm.name)
         await self._store.remove(vm)
-        await self._archives.look()
+        await self._archives.find_archives()
         self._definitions.forget(vm.name)
 
     async def _undefine(self, vm: ManagedVm) -> None:

@@ -70,7 +70,7 @@ class ArchiveWatch:
         self._on_disk = FileCalls()
         self._archives: dict[Path, str] = {}
 
-    def warnings(self, names: Iterable[str]) -> list[Notice]:
+    def list_warnings(self, names: Iterable[str]) -> list[Notice]:
         """Return the warnings. `names` are those of the managed VMs, since a file's name may have only a part."""
         whole = {name[:NAME_MAX]: name for name in names} if self._archives else {}
         return [
@@ -82,7 +82,7 @@ class ArchiveWatch:
             for path, name in self._archives.items()
         ]
 
-    async def look(self) -> None:
+    async def find_archives(self) -> None:
         """List the archives now. While they cannot be listed, the warnings stand."""
         with contextlib.suppress(HypervisorError):
             archives = await self._on_disk("archives", self._files.list_missed)
@@ -92,5 +92,5 @@ class ArchiveWatch:
 
     async def follow(self) -> None:
         while True:
-            await self.look()
+            await self.find_archives()
             await asyncio.sleep(LOOK_S)

@@ -34,12 +34,12 @@ class SetAsideAlarms:
         while True:
             with suppress(OSError):  # What is known stands until the directory can be read again.
                 folders = await on_thread("inventory", find_folders)
-                self._set(frozenset((Alarm.SET_ASIDE, str(folder)) for folder in folders if has_no_vms()))
+                self._update_alarms(frozenset((Alarm.SET_ASIDE, str(folder)) for folder in folders if has_no_vms()))
                 if not folders:
                     return
             await asyncio.sleep(LOOK_S)
 
-    def _set(self, alarms: frozenset[tuple[Alarm, str]]) -> None:
+    def _update_alarms(self, alarms: frozenset[tuple[Alarm, str]]) -> None:
         before = self.raised
         self.raised = alarms
         for alarm, folder in alarms - before:

@@ -87,6 +87,14 @@ def _members(subject: Subject) -> Iterator[Check]:
     )
 
 
+def _check_disks(subject: Subject) -> Iterator[Check]:
+    """Check that no member warns of its disk: the change would wait for that node, and be withdrawn."""
+    asked = subject.ctx.environment.members & {member.node for member in subject.plan.after.members}
+    if full := [subject.label(node) for node in sorted(asked) if "REPLICA_DISK" in subject.warnings(node)]:
+        text = f"{', '.join(full)} could not store the change: /var/lib/corolistener is full or read-only there"
+        yield Check("disk", Verdict.FAIL, text)
+
+
 def _own_files(subject: Subject) -> Iterator[Check]:
     """Check for files made by hand: a node never gives up such a file, so it could not store the change."""
     ctx, decided = subject.ctx, subject.ctx.decided.identity
@@ -413,7 +421,7 @@ def set_up(subject: Subject) -> Iterator[Check]:
         yield safe("set-up", "", "the cluster has not taken over the service yet: finish or undo coroctl init first")
 
 
-SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _current, _file, _members, _own_files, _idle, view)
+SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _current, _file, _members, _check_disks, _own_files, _idle, view)
 ROLE: tuple[Finder, ...] = (
     set_up,
     _reason,

@@ -26,6 +26,7 @@ from coroctl.daemon.preflight.vm_knowledge import (
     runs,
     status_of,
     warnings_about,
+    was_deleted,
     was_migrated_away,
     was_undefined,
 )
@@ -314,7 +315,7 @@ def _elsewhere(subject: Subject) -> Iterator[Check]:
     run without reporting it off, unless it has left or cannot be started now.
     """
     vm = subject.vm
-    if vm is None or cancels_move(vm, subject.node):
+    if vm is None or cancels_move(vm, subject.node) or was_deleted(subject, vm):
         return
     if was_migrated_away(subject, vm):
         text = f"{vm.name} was migrated away from {subject.label(vm.node)}, and may be running on another host"

@@ -207,7 +207,9 @@ def _elsewhere(subject: Subject) -> Iterator[Check]:
     is_in_vain = subject.plan.verb is ChangeKind.VM_START and not subject.is_for_all_vms
     for vm in _concerned(subject):
         if text := _whereabouts(subject, vm):
-            yield Check("elsewhere", Verdict.FAIL if is_in_vain else Verdict.WARN, text, safety=True)
+            # A stop would report success while the VM of that name runs on.
+            is_refused = is_in_vain or was_replaced(subject, vm)
+            yield Check("elsewhere", Verdict.FAIL if is_refused else Verdict.WARN, text, safety=True)
 
 
 def _check_deleted(subject: Subject) -> Iterator[Check]:

@@ -158,6 +158,8 @@ class MasterState(NamedTuple):
     """Requests that came before the epoch was opened, each with the time when it came."""
     reading: tuple[Inquiry, ...] = ()
     forgetting: tuple[Forgetting, ...] = ()
+    confirming: tuple[VmRequest, ...] = ()
+    """Requests of `confirm-dead` that wait until this holder has looked for signs of life for P (D4)."""
     answered: tuple[Answer, ...] = ()
     """The newest answers: a request that is repeated before the lease core knows its answer has no second effect."""
     awaited_stores: dict[NodeId, AwaitedStore] = {}  # noqa: RUF012  (replaced, never changed)
@@ -310,7 +312,7 @@ class Fences(NamedTuple):
     """When this holder began to look for signs of life."""
     signs_of_life: dict[NodeId, SignsOfLife] = {}  # noqa: RUF012  (replaced, never changed)
     lost: dict[NodeId, int] = {}  # noqa: RUF012
-    """The nodes that count as lost, and since when."""
+    """The nodes that count as lost, and since when. That may be before this lease."""
     calls: dict[NodeId, Call] = {}  # noqa: RUF012
     waits: dict[NodeId, Wait] = {}  # noqa: RUF012
     watchdog: WatchdogState = WatchdogState()

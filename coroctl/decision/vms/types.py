@@ -313,6 +313,11 @@ LACKS = "it would not start there, because these are missing: "
 """How a notice begins if its node could not start the VM. Before protocol 7, nothing else says so."""
 WAITS = "it waits for "
 """How a holder's notice begins if a VM is held up, although no start has failed."""
+REPLACED = (
+    "it was replaced by a VM with the same name and another UUID, which is not protected; to manage the new VM in its"
+    " place, run coroctl vm adopt"
+)
+"""The owner's warning about a VM that was rebuilt under its name (M12 d)."""
 OWNER_LACKS = "it could not be restarted on its own node, because these are missing: "
 """How the owner's warning begins. Its guest may well be running, with files that are open but deleted."""
 

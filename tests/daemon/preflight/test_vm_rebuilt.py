@@ -43,11 +43,12 @@ def test_a_namesake_does_not_displace_a_vm_that_exists(story, node):
     assert objections(preflight(played(story), adopt(node), NEW_VM))["managed"].startswith("refuse: another VM")
 
 
-def test_the_former_vm_is_neither_started_nor_moved():
+def test_the_former_vm_is_neither_started_stopped_nor_moved():
     cluster = played(f"{DELETED}10 rebuild 2 a\n")
     start = objections(preflight(cluster, Edit(ChangeKind.VM_START, NodeId(0), text="a")))["elsewhere"]
     assert start.startswith("refuse: a on node 2 is a new VM")
     assert start.endswith("run coroctl vm adopt a 2")
+    assert objections(preflight(cluster, Edit(ChangeKind.VM_STOP, NodeId(0), text="a")))["elsewhere"] == start
     move = objections(preflight(cluster, Edit(ChangeKind.VM_MOVE, NodeId(3), text="a")))["movable"]
     assert move.startswith("refuse: a: it was replaced")
 

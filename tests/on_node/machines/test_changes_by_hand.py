@@ -52,7 +52,7 @@ def must_start_on(image):
     must_hold(found == {"hda": image}, f"{NAME} is defined on {found}, although it has moved to {image}")
 
 
-class Owner(Received):
+class OwningHost(Received):
     """A node that owns the VM. `row` is what its inventory has."""
 
     def __init__(self, folder):
@@ -87,7 +87,7 @@ class Owner(Received):
 async def owning(*preparation):
     make_image(FIRST)
     with TemporaryDirectory() as folder:
-        owner = Owner(Path(folder))
+        owner = OwningHost(Path(folder))
         try:
             owner.side.knows({NAME: owner.row})
             owner.side.manages(frozenset({NAME}))

@@ -66,8 +66,8 @@ def forecast(snapshot: Snapshot, vms: VmList | None, question: Question, times: 
 
 
 def _as_recovered(vm: VmView) -> VmView:
-    """Return the VM as a recovery treats it: one that was deleted with virsh is kept off (M12 e)."""
-    return vm._replace(wanted="off") if vm.deleted else vm
+    """Return the VM as a recovery treats it: one that was deleted with virsh is stopped, and handed on (M12 e)."""
+    return vm._replace(wanted="off", stopping=True) if vm.deleted and vm.wanted == "running" else vm
 
 
 def _stranded(snapshot: Snapshot, question: Question, votes: Votes, vms: Iterable[VmView]) -> list[VmView]:

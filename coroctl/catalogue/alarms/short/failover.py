@@ -118,6 +118,7 @@ SHORT = {
     "machines.unknown": ("{share} in an unknown state: {few}", "check their nodes, which coroctl vms shows"),
     "machines.warning": ("{vm} on {node:node} has a warning", "coroctl vms on {node:node} shows it in full"),
     "machines.warning/lacks": ("{node:node} lacks something that {vm} needs", "provide it there or use shared storage"),
+    "machines.warning/replaced": ("{vm} was rebuilt, and is not protected", "adopt it again with coroctl vm adopt"),
     "machines.store": ("", "check whether /var/lib/corolistener is full or read-only"),
     "machines.behind": ("a replica of the VM inventory is not keeping up", ""),
     "machines.unopened": ("", "bring its replicas back; coroctl inventory status lists them"),

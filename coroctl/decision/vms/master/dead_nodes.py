@@ -70,10 +70,11 @@ WHY_MAX = 200
 def follow(ctx: VmStepContext) -> None:
     """Recover or fence every lost node that has VMs, or for which the virtual IP waits."""
     if not replication.leads(ctx) and not (ctx.facts.may_lead and ctx.facts.unreleased):
-        ctx.fences = Fences(watchdog=ctx.fences.watchdog)
+        ctx.fences = _keep_for_next_lease(ctx)
         for what, about in sorted(ctx.alarms, key=str):
             if what in (Alarm.NOT_RECOVERED, Alarm.FENCING, Alarm.NOT_FENCED):
                 ctx.over(what, about)
+        confirm_postponed(ctx)
         return
     signs_of_life.update(ctx)
     note_cleaning(ctx)
@@ -83,6 +84,19 @@ def follow(ctx: VmStepContext) -> None:
             lost(ctx, node)
         else:
             back(ctx, node)
+    confirm_postponed(ctx)
+
+
+def _keep_for_next_lease(ctx: VmStepContext) -> Fences:
+    """Return what outlasts a lease: which owners are still lost, and why their agents have failed. It proves nothing.
+
+    Without it, no turn (S6) would be long enough to say what their recovery waits for.
+    """
+    present = ctx.facts.members | replication.heard(ctx).keys()
+    lost = {node: at for node, at in ctx.fences.lost.items() if node not in present and ctx.inventory.owned(node)}
+    # D1: a call that was begun under one lease does not count under the next.
+    calls = {node: call._replace(number=0) for node, call in ctx.fences.calls.items() if node in lost and call.failures}
+    return Fences(lost=lost, calls=calls, watchdog=ctx.fences.watchdog)
 
 
 def concerned(ctx: VmStepContext) -> set[NodeId]:
@@ -143,7 +157,8 @@ def is_lost(ctx: VmStepContext, node: NodeId) -> bool:
     if listed and node not in find_awaited(ctx):
         return False
     fact, signs = ctx.facts.nodes.get(node), ctx.fences.signs_of_life.get(node)
-    silent_at = max(fact.heard_at if fact is not None else 0, ctx.fences.since) + ctx.facts.promise_us
+    watched_since = 0 if node in ctx.fences.lost and not listed else ctx.fences.since
+    silent_at = max(fact.heard_at if fact is not None else 0, watched_since) + ctx.facts.promise_us
     silent_at += JOIN_US if listed else 0
     if signs is not None and signs.born:
         silent_at = max(silent_at, signs.born + JOIN_US)
@@ -340,7 +355,11 @@ def armed(ctx: VmStepContext, node: NodeId) -> int:
 def confirm(ctx: VmStepContext, request: VmRequest) -> None:
     """D4: an operator confirms that a node is dead. Refuse that while there is any sign that the node lives."""
     node = request.node
-    if node == ctx.instance.node or not is_lost(ctx, node):
+    is_offline = node != ctx.instance.node and node not in ctx.facts.members and node not in replication.heard(ctx)
+    # A holder that has only just begun to watch has no evidence either way.
+    if is_offline and not ctx.is_due((ctx.fences.since or ctx.now) + ctx.facts.promise_us):
+        ctx.master = ctx.master._replace(confirming=(*ctx.master.confirming, request))
+    elif node == ctx.instance.node or not is_lost(ctx, node):
         requests.refuse(ctx, request, "it is alive: corosync lists it, or it has just sent a heartbeat")
     elif ctx.now < signed_at(ctx, node) + ctx.facts.promise_us and node in message_ids_of(ctx):
         requests.refuse(ctx, request, "it is alive: another node has just received a heartbeat from it")
@@ -350,3 +369,15 @@ def confirm(ctx: VmStepContext, request: VmRequest) -> None:
             requests.wait(ctx, request, ctx.inventory.position)
         else:
             requests.end(ctx, request, Verdict.OK)
+
+
+def confirm_postponed(ctx: VmStepContext) -> None:
+    """Judge anew the confirmations that came too early in this lease."""
+    postponed = ctx.master.confirming
+    if postponed:
+        ctx.master = ctx.master._replace(confirming=())
+    for request in postponed:
+        if ctx.fences.since:
+            confirm(ctx, request)
+        else:
+            requests.refuse(ctx, request, "the master has changed")

@@ -28,7 +28,7 @@ STORE_US = 15 * SECOND
 def note_recovery(ctx: VmStepContext) -> None:
     awaits_replicas = _time_replicas(ctx)
     is_recovering = replication.leads(ctx) and (awaits_replicas or _is_recovering(ctx))
-    is_needed = is_recovering and ctx.is_due(ctx.master.keeps_lease_from)
+    is_needed = bool(ctx.master.confirming) or (is_recovering and ctx.is_due(ctx.master.keeps_lease_from))
     if is_needed != ctx.master.keeps_lease:
         ctx.master = ctx.master._replace(keeps_lease=is_needed)
         ctx.do(KeepLease(is_needed))
@@ -65,5 +65,6 @@ def _is_confirmed_soon(ctx: VmStepContext, node: NodeId) -> bool:
         signs = ctx.fences.signs_of_life.get(node)
         return node not in replication.heard(ctx) and not (signs is not None and signs.born)
     if wait.waits_for is WaitsFor.WATCHDOG:
-        return signed_at(ctx, node) <= ctx.fences.lost[node]  # Each sign of life restarts the countdown.
-    return wait.waits_for is WaitsFor.AGENT and not ctx.fences.calls[node].failures
+        # Each sign of life restarts the countdown.
+        return signed_at(ctx, node) <= max(ctx.fences.lost[node], ctx.fences.since)
+    return wait.waits_for is WaitsFor.AGENT

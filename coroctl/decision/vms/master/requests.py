@@ -54,6 +54,7 @@ def requested(ctx: VmStepContext, request: VmRequest) -> None:
         *(waiting.request for waiting in master.waiting),
         *(inquiry.request for inquiry in master.reading),
         *(forgetting.request for forgetting in master.forgetting),
+        *master.confirming,
         *(unopened for unopened, _ in master.unopened),
     ]
     if any(other.id == request.id for other in under_way):

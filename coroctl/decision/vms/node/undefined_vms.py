@@ -12,7 +12,7 @@ from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.node.identity import domain_of, find_domain
 from coroctl.decision.vms.state import UndefinedVm
-from coroctl.decision.vms.types import Notice, Seen
+from coroctl.decision.vms.types import REPLACED, Notice, Seen
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -24,10 +24,6 @@ if TYPE_CHECKING:
 UNDEFINED = (
     "it was undefined with virsh, and is not restarted here; to delete it, run coroctl vm forget; to define it again"
     " and run it, coroctl vm start"
-)
-REPLACED = (
-    "it was replaced by a VM with the same name and another UUID, which is not protected; to manage the new VM in its"
-    " place, run coroctl vm adopt"
 )
 DELETED_CODE = "deleted"
 REPLACED_CODE = "replaced"
