@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 LOOK_S = 0.5
 STATE_S = 10.0
-"""Time between two looks at the NVRAM and TPM state, and until a reading that has left something undone is repeated."""
+"""Time between two looks at the NVRAM and TPM state, and until a reading that is unfinished or warns is repeated."""
 READS_AT_ONCE = 2
 """libvirtd takes five calls at once from a connection, and a pause must not wait for these."""
 
@@ -129,7 +129,8 @@ class DefinitionWatch:
         try:
             async with self._turns:
                 reading = await self.refresh(self._own[name]) if name in self._own else None
-            is_done = reading is None or not reading.has_pending
+            # A warning may end without an event or a change of the watched files, as by `virsh managedsave-remove`.
+            is_done = reading is None or not (reading.has_pending or reading.warnings)
         except (HypervisorError, HypervisorUnknown) as error:
             if self._driver.is_connected() and name in self._own:
                 self._record(name, self.readings.get(name), (f"changes to its definition cannot be detected: {error}",))

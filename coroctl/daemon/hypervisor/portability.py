@@ -38,6 +38,8 @@ def warnings(found: Metadata) -> list[str]:
     ]
     backends = {one.get("type") for one in shared_tree(found.xml).iterfind("devices/tpm/backend")}
     texts += [text for backend, text in _OUTSIDE_TPM.items() if backend in backends]
+    if shared_tree(found.xml).find("devices/disk//source[@fdgroup]") is not None:
+        texts.append("a disk is passed to it as a file descriptor (fdgroup), so corolistener cannot start it")
     if found.saved:
         texts.append("its managed save is on this node only, and would be discarded by a move or a recovery")
     return texts

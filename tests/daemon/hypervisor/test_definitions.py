@@ -133,6 +133,11 @@ UEFI = "<name>web</name><os firmware='efi'/>"
         (UEFI, "<os><nvram>/other.fd</nvram></os>", "NVRAM /other.fd is not in its persistent definition"),
         ("<devices><tpm><backend type='external'/></tpm></devices>", "", "its TPM is run outside libvirt"),
         ("<devices><tpm><backend type='passthrough'/></tpm></devices>", "", "its TPM is a device of this node"),
+        (
+            "<devices><disk><source file='/web.img' fdgroup='image'/></disk></devices>",
+            "",
+            "a disk is passed to it as a file descriptor (fdgroup)",
+        ),
     ],
 )
 def test_state_that_cannot_follow_a_vm_is_a_warning(kept: str, live: str, warning: str) -> None:

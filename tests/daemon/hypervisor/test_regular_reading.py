@@ -136,6 +136,19 @@ async def test_a_libvirtd_that_lacks_that_setting_is_no_fault(virsh, monkeypatch
         assert await received.until(lambda: received.seen("vm1") is Seen.RUNNING)
 
 
+@pytest.mark.usefixtures("only_files")
+async def test_the_warning_about_a_managed_save_ends_soon_after_its_removal(virsh, monkeypatch):
+    monkeypatch.setattr(definition_watch, "STATE_S", 0.01)
+    domain = virsh.defineXML(VM.xml)
+    domain.create()
+    domain.managedSave()
+    async with owning() as (_, received):
+        (warning,) = await received.until(lambda: warnings(received))
+        assert warning.startswith("its managed save")
+        domain.managedSaveRemove()
+        await received.until(lambda: not warnings(received))
+
+
 def test_a_second_snapshot_changes_the_stamp_of_its_vm_alone(tmp_path, monkeypatch):
     monkeypatch.setattr(libvirt_files, "RECORD_FOLDERS", (str(tmp_path),))
     (tmp_path / "web").mkdir()
