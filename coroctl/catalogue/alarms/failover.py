@@ -211,7 +211,7 @@ VM_ROWS = (
         f"provide what is missing on {{node:node}}, or keep the VM's files on shared storage{_MORE_WARNINGS}"),
     Row("machines.warning/replaced", IMPAIRED,
         "{vm} on {node:node} was replaced by a VM with another UUID, which is not protected",
-        "to manage the new VM in its place, run coroctl vm adopt {vm:text word} {node:node word}"),
+        "to manage the new VM in its place, run coroctl vm adopt {vm:text word} {node:node word}", on=ANY_NODE),
     Row("machines.paused/other", IMPAIRED, "{share} paused: {vms}",
         "coroctl vms shows where; virsh domstate --reason there shows why, and virsh resume ends the pause",
         on=ANY_NODE),

@@ -153,7 +153,7 @@ async def test_before_the_first_adoption_the_master_does_not_point_to_itself(
     async with machines(tmp_path) as cluster:
         head = master(cluster)
         assert head == ONE
-        for at, text in ((head, "this node is master, and has no inventory"), (TWO, "the master will use its own")):
+        for at, text in ((head, "holds the lease, and has no inventory"), (TWO, "the master will use its own")):
             await typed(cluster, at, monkeypatch, "confirm-dead", "node2", "--dry-run")
             assert text in capsys.readouterr().out
 

@@ -130,7 +130,9 @@ def test_the_head_says_what_recovery_waits_for_and_who_failed() -> None:
     assert vms.count(VM_LIST._replace(vms=())) == ()
     old = vms.notes(view, VM_LIST._replace(known=False), "")
     assert old[-1].text == "this list may be out of date: this node is catching up with the cluster"
-    alone = view._replace(snapshot=snapshot._replace(mastership=SERVED._replace(master=None)))
+    led = view._replace(snapshot=snapshot._replace(mastership=SERVED._replace(master=None)))
+    assert vms.notes(led, VM_LIST._replace(known=False), "")[-1].text == old[-1].text
+    alone = view._replace(snapshot=snapshot._replace(mastership=SERVED._replace(master=None, lease=None)))
     assert vms.notes(alone, VM_LIST._replace(known=False), "")[-1].text.endswith(": there is no master")
 
 
