@@ -106,7 +106,7 @@ def _device(subject: Subject) -> Iterator[Remark]:
 
 @rule("replicas")
 def _replicas(subject: Subject) -> Iterator[Remark]:
-    """An acknowledged change of the inventory is on every replica that was heard, and two majorities share a node."""
+    """An acknowledged change of the inventory is on a majority or on all heard replicas; majorities share a node."""
     cluster = subject.cluster
     if not subject.ours or not any(node.replication for node in cluster.nodes):
         return

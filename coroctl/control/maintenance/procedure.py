@@ -152,7 +152,11 @@ class Procedure:
             verdict, why = ("failed", f"{error}{self._so_far()}") if self._has_asked else ("refused", str(error))
         except KeyboardInterrupt:
             verdict, why = "unknown", f"interrupted{self._so_far()}"
-        return Report(verdict, why, "", (), self.clock() - begun, about_master=False)._replace(
+        return self._add_stop_results(Report(verdict, why, "", (), self.clock() - begun, about_master=False))
+
+    def _add_stop_results(self, whole: Report) -> Report:
+        """Return the report of the whole run with the guests that any step has not shut down cleanly."""
+        return whole._replace(
             powered_off=tuple(sorted({name for report in self._step_reports for name in report.powered_off})),
             shutdown_unknown=tuple(sorted({name for report in self._step_reports for name in report.shutdown_unknown})),
         )

@@ -56,7 +56,7 @@ class Reading(NamedTuple):
     """The memory that a host needs for the VM: a recovery takes the configured size, a live migration the present."""
     state_paths: tuple[state_files.StatePath, ...] = ()
     text: str = ""
-    """The definition's text for the inventory; only `read` makes it."""
+    """The definition's text for the inventory; only `read` and `recall` make it."""
     has_pending: bool = False
     """libvirt still lacks some of the records. Each reading offers them again."""
 
@@ -182,9 +182,13 @@ class DefinitionStore:
     async def make_persistent(self, vm: ManagedVm) -> None:
         """Define a transient VM. When its process ends, libvirt would forget it, and delete its TPM state.
 
-        It gets the XML of `vm`, or its own if that is empty, and in either case the disks that it runs on.
+        It gets the inventory's XML, with the disks that it runs on.
         """
         await self._define_transient(vm, *await self._inspect(vm, with_records=False))
+
+    async def make_persistent_as_running(self, vm: ManagedVm) -> None:
+        """Define a transient VM from its own XML. For a copy that the inventory does not describe."""
+        await self.make_persistent(vm._replace(xml=""))
 
     async def _define_transient(self, vm: Vm, found: Metadata | None, xml: str) -> None:
         if found is not None and found.transient:

@@ -384,7 +384,7 @@ class NodeHypervisor:
     async def _destroy(self, vm: ManagedVm) -> None:
         before = self._shown(vm)
         with contextlib.suppress(HypervisorError):  # nothing may keep a VM running that another node owns
-            await self._store.make_persistent(vm._replace(xml=""))  # The archive is to have this copy's own XML.
+            await self._store.make_persistent_as_running(vm)
         await self._driver.destroy(vm)
         # A paused or stopped copy is the usual remainder of a move or a recovery. A running one may have written.
         if before is not None and before.state is State.RUNNING:
@@ -401,7 +401,7 @@ class NodeHypervisor:
         await self._store.remove(vm)
         if await self._settled(vm) is not State.OFF:
             # It is transient now, and would lose its TPM state when it stops.
-            await self._store.make_persistent(vm._replace(xml=""))
+            await self._store.make_persistent_as_running(vm)
             raise started
         self._definitions.forget(vm.name)
 

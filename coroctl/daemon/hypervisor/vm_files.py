@@ -89,7 +89,9 @@ class VmFiles:
         with tarfile.open(fileobj=data, mode="w:gz") as archive:
             for member, content in members.items():
                 entry = tarfile.TarInfo(member)
-                entry.size, entry.mode, entry.mtime = len(content), 0o600, int(time.time())
+                entry.size = len(content)
+                entry.mode = 0o600
+                entry.mtime = int(time.time())
                 archive.addfile(entry, io.BytesIO(content))
         digest = hashlib.sha256(definition.text().encode()).hexdigest()[:12]
         path = self._kept / f"{name[:NAME_MAX]}-{digest}{_MISSED if is_missed else '.tar.gz'}"

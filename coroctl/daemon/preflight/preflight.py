@@ -20,6 +20,7 @@ from coroctl.daemon.preflight import (
     proxmox_check,
     replica_checks,
     setting_checks,
+    vm_adoption_checks,
     vm_checks,
     vm_power_checks,
     votes,
@@ -41,6 +42,7 @@ WHOLE = frozenset({ChangeKind.RESTORE, ChangeKind.ADOPT, ChangeKind.APPLY})
 """Changes that replace the file as a whole."""
 SHOWN = 5
 VERBS = {
+    **vm_adoption_checks.VERBS,
     **vm_checks.VERBS,
     **vm_power_checks.VERBS,
     **pause_checks.VERBS,

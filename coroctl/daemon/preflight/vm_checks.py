@@ -1,4 +1,4 @@
-"""What an operator should know before a change about VMs: adopt, forget, move, confirm-dead.
+"""What an operator should know before a change about VMs: forget, move, confirm-dead.
 
 Pure: uses the lease core's state, this node's knowledge of the VMs, and what was looked up before. The master has the
 last word: where this node does not know the inventory, it only warns.
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from coroctl.analysis.takeover import CANNOT_STORE
 from coroctl.catalogue import reasons
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
-from coroctl.control.preflight import FOUND, NO_VMS
+from coroctl.control.preflight import NO_VMS
 from coroctl.daemon.preflight.checks import NO_MASTER, Finder, quorate_here, safe, view, way_to_empty
 from coroctl.daemon.preflight.observed import master_of, surveyed_holder
 from coroctl.daemon.preflight.vm_knowledge import (
@@ -35,8 +35,6 @@ from coroctl.decision.lease.former_holders import waited_for
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import COLD
 from coroctl.decision.settings import SECOND
-from coroctl.decision.vms.master import other_copies
-from coroctl.decision.vms.master.adoption import may_replace
 from coroctl.decision.vms.master.forgetting import is_defined_on_owner
 from coroctl.decision.vms.master.requests import CLOSED, NOT_STORING, cancels_move, immovable, misfit
 from coroctl.decision.vms.node.live_migration import may_be_live, under_way
@@ -45,6 +43,7 @@ from coroctl.words import agreeing, listed, plural
 
 if TYPE_CHECKING:
     from coroctl.daemon.preflight.inputs import Subject
+    from coroctl.decision.vms.master import other_copies
     from coroctl.model import NodeId
 
 SHOWN = 9
@@ -175,82 +174,11 @@ def managed(subject: Subject) -> Iterator[Check]:
     adopt = f"; to manage it, run coroctl vm adopt {shlex.quote(subject.name)} NODE"
     hint = "" if subject.plan.verb is ChangeKind.VM_FORGET else adopt
     if vm is not None:
-        yield safe("managed", f"{subject.name} is managed, {_where(subject, vm)}", "")
+        yield safe("managed", f"{subject.name} is managed, {describe_place(subject, vm)}", "")
     elif is_sure(subject):
         yield safe("managed", "", f"no VM named {subject.name} is managed{hint}")
     else:
         yield Check("managed", Verdict.WARN, f"{subject.name} is not known here{hint}", safety=True)
-
-
-def _adoptable(subject: Subject) -> Iterator[Check]:
-    vm, found = subject.vm, subject.looked_up.vm.found
-    where = subject.label(subject.node)
-    if found is not None:
-        text = f"{subject.name} is on {where}: {found.domain.seen.value}, {found.memory_mib} MiB"
-        yield Check(FOUND, Verdict.PASS, text)
-        for node, warning in found.warnings:
-            yield Check("portable", Verdict.WARN, f"{subject.name} on {subject.label(node)}: {warning}")
-    else:
-        yield _not_found(subject)
-    if found is not None and (former := other_copies.other_name(subject.inventory, found.domain)):
-        forget = f"coroctl vm forget {shlex.quote(former)}"
-        yield safe("managed", "", f"its UUID is already managed as {former}; to keep the new name, first run {forget}")
-    elif vm is None:
-        yield safe("managed", "no VM of that name is managed", "")
-    elif _replaces_managed_vm(subject):
-        text = f"the managed VM of that name (uuid {vm.uuid}) is gone from {subject.label(vm.node)}"
-        yield Check("managed", Verdict.WARN, f"{text}; this one takes its place", safety=True)
-    elif vm.node not in (subject.node, NOBODY) or (found is not None and found.domain.uuid != vm.uuid):
-        text = f"another VM of that name is managed, {_where(subject, vm)}"
-        is_other_vm = found is not None and found.domain.uuid != vm.uuid
-        way = f"; to manage this one instead, first run coroctl vm forget {shlex.quote(vm.name)}" if is_other_vm else ""
-        yield safe("managed", "", text + way)
-    else:
-        yield safe("managed", f"it is managed, {_where(subject, vm)}: its definition is read again", "")
-
-
-def _replaces_managed_vm(subject: Subject) -> bool:
-    """Return True if the VM that was found is a rebuilt one, by the master's own rules (M12 d)."""
-    vm = subject.vm
-    found = subject.looked_up.vm.found
-    if vm is None or found is None or found.domain.uuid == vm.uuid:
-        return False
-    return may_replace(vm, subject.node, status_of(subject, vm.node))
-
-
-def _not_found(subject: Subject) -> Check:
-    lookup = subject.looked_up.vm
-    where = subject.label(subject.node)
-    text = f"{where} has no VM named {subject.name}" if lookup.is_absent else f"{subject.name} on {where}: {lookup.why}"
-    if hosts := [subject.label(node) for node in lookup.namesakes]:
-        host = as_argument(subject, lookup.namesakes[0]) if len(hosts) == 1 else "NODE"
-        text += f"; it is on {listed(hosts)}: run coroctl vm adopt {shlex.quote(subject.name)} {host}"
-    elif lookup.is_absent and subject.vm is None:
-        text += "; coroctl vms lists the VMs that can be adopted"
-    return Check(FOUND, Verdict.FAIL, text, safety=lookup.is_absent)
-
-
-def _copies(subject: Subject) -> Iterator[Check]:
-    """Check that no other node has a process of the VM, by the master's own rules (M9 a)."""
-    found = subject.looked_up.vm.found
-    known = None if _replaces_managed_vm(subject) else subject.vm
-    if found is None or subject.known is None or not other_copies.are_at_risk(known):
-        return
-    name = subject.name
-    copies = other_copies.from_answers(subject.known.facts, subject.node, found)
-    unknown = f"{name} {unanswered(subject, copies)}"
-    if copies.processes:
-        text = f"{name} is {places(subject, copies)}: adopt it on the node that runs it, and stop any other copy"
-        yield safe("copies", "", text)
-    elif not copies.silent:
-        yield safe("copies", f"no other node runs {name}", "")
-    elif copies.needs_every_answer:
-        yield safe("copies", "", f"{unknown}; a paused VM is adopted only if every host answers")
-    elif found.domain.seen is Seen.OFF:
-        text = f"{unknown}; such a copy is left running until you start this one, except by release 0.2.0 and earlier"
-        yield Check("copies", Verdict.WARN, text, safety=True)
-    else:
-        yield Check("copies", Verdict.WARN, f"{unknown}; such a second copy would be destroyed", safety=True)
 
 
 def places(subject: Subject, copies: other_copies.OtherCopies) -> str:
@@ -270,22 +198,17 @@ def _target(subject: Subject) -> Iterator[Check]:
     epoch = known.facts.leader.term if known.facts.leader is not None else 0
     why = misfit(vm, subject.node, vm_status, epoch, suspended=is_suspended(subject, subject.node))
     why = CLOSED if known.facts.is_closed(subject.node) else why
-    why = why or _find_store_fault(subject)
+    why = why or find_store_fault(subject)
     name = subject.label(subject.node)
     free = f", {vm_status.free_mib} MiB are free" if vm_status is not None else ""
     yield safe("target", "" if why else f"{name} can take it{free}", f"{name}: {why}{free if 'memory' in why else ''}")
     yield from portable(subject, vm, subject.node)
 
 
-def _find_store_fault(subject: Subject) -> str:
+def find_store_fault(subject: Subject) -> str:
     """Return why the master would give the node no VM, if that node warns of its disk; else an empty string."""
     has_replica = subject.known is not None and subject.node in subject.known.facts.replicas
     return NOT_STORING if has_replica and not CANNOT_STORE.isdisjoint(subject.warnings(subject.node)) else ""
-
-
-def _check_store(subject: Subject) -> Iterator[Check]:
-    if why := _find_store_fault(subject):
-        yield safe("target", "", f"{subject.name} on {subject.label(subject.node)}: {why}")
 
 
 def portable(subject: Subject, vm: ManagedVm, node: NodeId) -> Iterator[Check]:
@@ -355,10 +278,10 @@ def _forgettable(subject: Subject) -> Iterator[Check]:
 
 
 def _has_earlier_master(subject: Subject) -> bool:
-    return _holding_node(subject) in subject.facts.before_protocol_7
+    return _find_holder(subject) in subject.facts.before_protocol_7
 
 
-def _holding_node(subject: Subject) -> NodeId | None:
+def _find_holder(subject: Subject) -> NodeId | None:
     holder = surveyed_holder(subject.ctx)
     return None if holder is None else holder.node
 
@@ -406,29 +329,6 @@ def _recovery(subject: Subject) -> Iterator[Check]:
 # What will happen
 
 
-def _adopt(subject: Subject) -> Iterator[Effect]:
-    name, where, found = subject.name, subject.label(subject.node), subject.looked_up.vm.found
-    uuid = f" (uuid {found.domain.uuid})" if found is not None else ""
-    yield Effect(
-        "machine",
-        f"{name}{uuid} on {where} is managed from now on; its state does not change, and autostart is turned off",
-    )
-    if _replaces_managed_vm(subject):
-        yield Effect("machine", f"the former {name} is forgotten, and its definition is saved to a file")
-    if found is not None and found.domain.seen is Seen.OFF:
-        start = f"coroctl vm start {shlex.quote(name)}"
-        yield Effect("recovery", f"it stays off; it is protected once you start it, with {start} or with virsh")
-    else:
-        yield Effect(
-            "recovery",
-            f"paused when {where} loses quorum; restarted on another node when {where} is fenced or confirmed dead",
-        )
-    yield Effect(
-        "machine",
-        "move it with coroctl vm move; virsh migrate works too, but a fault during it can make the VM run twice",
-    )
-
-
 def _forget(subject: Subject) -> Iterator[Effect]:
     vm = subject.vm
     name = subject.name
@@ -438,7 +338,7 @@ def _forget(subject: Subject) -> Iterator[Effect]:
         guest = "" if vm.seen is Seen.OFF else f"; a guest that still runs on {subject.label(vm.node)} is not stopped"
         yield Effect("machine", f"{name} was undefined with virsh, and is no longer managed: {left}{guest}")
     elif vm is None or is_defined_on_owner(vm):
-        where = _where(subject, vm) if vm is not None else "where it is"
+        where = describe_place(subject, vm) if vm is not None else "where it is"
         yield Effect("machine", f"{name} stays as it is, {where}, and is no longer managed")
     elif is_earlier or (vm.node != NOBODY and status_of(subject, vm.node) is None):
         yield Effect("machine", f"{name} is no longer managed, and may not be defined on any node")
@@ -447,8 +347,8 @@ def _forget(subject: Subject) -> Iterator[Effect]:
     else:
         text = f"{name} is being handed to {subject.label(vm.node)}; if it cannot start, it is defined on a node, off"
         yield Effect("machine", f"{text}; it is then no longer managed")
-    if not is_earlier and (master := _holding_node(subject)) is not None:
-        text = f"its definition, NVRAM and TPM state are first saved to a file on {subject.label(master)}"
+    if not is_earlier and (holder := _find_holder(subject)) is not None:
+        text = f"its definition, NVRAM and TPM state are first saved to a file on {subject.label(holder)}"
         yield Effect("machine", text)
     yield Effect("recovery", "it is neither paused, nor moved, nor started elsewhere; autostart stays off")
 
@@ -528,6 +428,10 @@ def as_argument(subject: Subject, node: NodeId) -> str:
     return shlex.quote(subject.facts.node(node).name or str(node))
 
 
+def format_adopt_command(subject: Subject, name: str, node: NodeId) -> str:
+    return f"coroctl vm adopt {shlex.quote(name)} {as_argument(subject, node)}"
+
+
 def _is_awaited(subject: Subject) -> bool:
     """Return True if the virtual IP waits until this node is confirmed as dead, or fenced."""
     return subject.plan.verb is ChangeKind.CONFIRM_DEAD and subject.node in waited_for(subject.ctx)
@@ -538,7 +442,7 @@ def _moves_live(subject: Subject) -> bool:
     return subject.vm is not None and may_be_live(subject.vm, subject.node, migrates=migrates, cold=cold)
 
 
-def _where(subject: Subject, vm: ManagedVm) -> str:
+def describe_place(subject: Subject, vm: ManagedVm) -> str:
     if vm.node == NOBODY:
         return "and no node has it"
     return f"{vm.seen.value} on {subject.label(vm.node)}"
@@ -554,7 +458,6 @@ def _count(number: int, does: str, do: str, none: str = "") -> str:
 EffectFinder = Callable[["Subject"], "Iterator[Effect]"]
 SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _inventory, view)
 VERBS: Mapping[ChangeKind, tuple[tuple[Finder, ...], EffectFinder]] = {
-    ChangeKind.VM_ADOPT: ((*SAFETY, _adoptable, _copies, _check_store), _adopt),
     ChangeKind.VM_FORGET: ((*SAFETY, managed, _forgettable), _forget),
     ChangeKind.VM_MOVE: ((*SAFETY, managed, _target, _movable, _owner, _elsewhere), _move),
     ChangeKind.CONFIRM_DEAD: ((*SAFETY, _dead, _recovery), _confirm),

@@ -227,7 +227,7 @@ def _check_namesakes(subject: Subject) -> Iterator[Check]:
         return
     text = f"another VM named {vm.name} runs on {listed(map(subject.label, hosts))}, and may have the same disks"
     if was_deleted(subject, vm):
-        adopt = f"coroctl vm adopt {shlex.quote(vm.name)} {vm_checks.as_argument(subject, hosts[0])}"
+        adopt = vm_checks.format_adopt_command(subject, vm.name, hosts[0])
         yield safe("copies", "", f"{text}: run {adopt}, or shut it down")
     else:
         yield Check("copies", Verdict.WARN, text, safety=True)
@@ -235,7 +235,7 @@ def _check_namesakes(subject: Subject) -> Iterator[Check]:
 
 def _whereabouts(subject: Subject, vm: ManagedVm) -> str:
     if was_replaced(subject, vm):
-        adopt = f"coroctl vm adopt {shlex.quote(vm.name)} {vm_checks.as_argument(subject, vm.node)}"
+        adopt = vm_checks.format_adopt_command(subject, vm.name, vm.node)
         return f"{vm.name} on {subject.label(vm.node)} is a new VM with another UUID, which is not managed: run {adopt}"
     if was_migrated_away(subject, vm):
         text = f"{vm.name} was migrated away from {subject.label(vm.node)}, and may be running on another host"

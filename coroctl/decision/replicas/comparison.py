@@ -61,6 +61,7 @@ def review(ctx: StepContext) -> None:
 
 
 def note_copies_ahead(ctx: StepContext) -> None:
+    """Remember the nodes that answer with a newer position than this holder's, for an answer can be withdrawn."""
     known = positions(ctx)
     if ctx.instance.node in known:
         ahead = {node for node, position in known.items() if is_ahead(ctx, position, known[ctx.instance.node])}

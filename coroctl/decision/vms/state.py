@@ -173,7 +173,7 @@ class MasterState(NamedTuple):
     keeps_lease: bool = False
     """The lease core was last told that a recovery is under way (I6)."""
     keeps_lease_from: int = 0
-    """It is not told so before this time. This outlasts the lease."""
+    """Before this time, the lease is not kept for a recovery. This outlasts the lease."""
     unacknowledged_since: int = 0
     """Since when the lease is kept because a start waits for the replicas; 0 if it is not."""
 
@@ -239,6 +239,7 @@ class LocalVms(NamedTuple):
     defined: dict[str, Position] = {}  # noqa: RUF012
     """Own VMs that this incarnation has defined, and under which grant: these definitions are no leftovers (M7 c)."""
     undefined: dict[str, UndefinedVm] = {}  # noqa: RUF012
+    """Own VMs whose definition somebody else has removed (M12 c)."""
     renamed: dict[str, Domain] = {}  # noqa: RUF012
     """Managed VMs that are here under another name, by their name in the inventory (M12)."""
     rivals: dict[str, NodeId] = {}  # noqa: RUF012

@@ -173,7 +173,7 @@ Change = Opened | Adopted | Forgotten | MoveRequested | GivenUp | NodeFailed | G
 
 
 class Operation(NamedTuple):
-    """One change of the inventory. Only a master whose lease is valid makes operations (I1)."""
+    """One change of the inventory. Only a holder whose lease is valid makes operations (I1)."""
 
     position: Position
     change: Change
@@ -311,6 +311,8 @@ NOTICES_MAX = 3
 """Maximum number of notices in one heartbeat. They may stand for months, and a heartbeat should fit in one packet."""
 LACKS = "it would not start there, because these are missing: "
 """How a notice begins if its node could not start the VM. Before protocol 7, nothing else says so."""
+OWNER_LACKS = "it could not be restarted on its own node, because these are missing: "
+"""How the owner's warning begins. Its guest may well be running, with files that are open but deleted."""
 WAITS = "it waits for "
 """How a holder's notice begins if a VM is held up, although no start has failed."""
 REPLACED = (
@@ -318,8 +320,6 @@ REPLACED = (
     " place, run coroctl vm adopt"
 )
 """The owner's warning about a VM that was rebuilt under its name (M12 d)."""
-OWNER_LACKS = "it could not be restarted on its own node, because these are missing: "
-"""How the owner's warning begins. Its guest may well be running, with files that are open but deleted."""
 
 
 def shortened(why: str) -> str:
@@ -344,6 +344,6 @@ class Domain(NamedTuple):
     migrated: bool = False
     """A migration has brought the VM here and started it, and it has been running since (M8)."""
     transient: bool = False
-    """The VM has a process, but no definition: libvirt forgets it when the process ends."""
+    """The VM has no definition. If it is off, libvirt has forgotten it, and it is shown only for its last disks."""
     memory_mib: int = 0
     """What `ManagedVm.memory_mib` would be if the VM were read now; 0 if that is not known."""

@@ -250,11 +250,10 @@ def end_note(operation: OperationRequest, name: str, report: Report) -> Note:
 
 
 def _tone(report: Report) -> Tone:
-    if report.done and (report.powered_off or report.shutdown_unknown):
-        return Tone.WARN
     if report.done:
-        # Green would invite a shutdown that ok-to-stop has not allowed.
-        return Tone.GOOD if report.ok_to_stop in ("", "yes") else Tone.WARN
+        # Green would invite a shutdown that ok-to-stop has not allowed, or hide a guest that was killed.
+        is_clean = report.ok_to_stop in ("", "yes") and not (report.powered_off or report.shutdown_unknown)
+        return Tone.GOOD if is_clean else Tone.WARN
     return Tone.WARN if report.verdict in ("ok", "unknown") else Tone.BAD
 
 

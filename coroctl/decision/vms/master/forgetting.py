@@ -1,4 +1,4 @@
-"""As master: forget a VM without losing its definition (M11).
+"""As holder: forget a VM without losing its definition (M11).
 
 The definition is written to a file first. A VM that no node has defined is then stopped, so that `placement` grants it
 to a node, which defines it. Only that hand-back may fail or time out; the file may not.

@@ -26,7 +26,10 @@ STORE_US = 15 * SECOND
 
 
 def note_recovery(ctx: VmStepContext) -> None:
-    awaits_replicas = _time_replicas(ctx)
+    """Tell the lease core when keeping the lease becomes necessary, and when it no longer is."""
+    vms = ctx.inventory.vms.values() if replication.leads(ctx) else ()
+    awaits_replicas = any(acknowledgement.holds_up_start(ctx, vm) for vm in vms)
+    _limit_wait_for_replicas(ctx, is_waiting=awaits_replicas)
     is_recovering = replication.leads(ctx) and (awaits_replicas or _is_recovering(ctx))
     is_needed = bool(ctx.master.confirming) or (is_recovering and ctx.is_due(ctx.master.keeps_lease_from))
     if is_needed != ctx.master.keeps_lease:
@@ -39,17 +42,14 @@ def let_turns_go_on(ctx: VmStepContext) -> None:
     ctx.master = ctx.master._replace(keeps_lease_from=ctx.now + AFTER_FAILURE_US)
 
 
-def _time_replicas(ctx: VmStepContext) -> bool:
-    """Return True while the start of a VM waits for an acknowledgement, and note since when."""
-    vms = ctx.inventory.vms.values() if replication.leads(ctx) else ()
-    is_waiting = any(acknowledgement.holds_up_start(ctx, vm) for vm in vms)
+def _limit_wait_for_replicas(ctx: VmStepContext, *, is_waiting: bool) -> None:
+    """Note since when a start has waited for an acknowledgement, and stop keeping the lease after `STORE_US`."""
     is_timed = is_waiting and ctx.now >= ctx.master.keeps_lease_from
     since = (ctx.master.unacknowledged_since or ctx.now) if is_timed else 0
     if since != ctx.master.unacknowledged_since:
         ctx.master = ctx.master._replace(unacknowledged_since=since)
     if since and ctx.is_due(since + STORE_US):
         let_turns_go_on(ctx)
-    return is_waiting
 
 
 def _is_recovering(ctx: VmStepContext) -> bool:

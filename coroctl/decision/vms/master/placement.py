@@ -1,4 +1,4 @@
-"""As master: give VMs without an owner, one by one, to nodes that can run them.
+"""As holder: give VMs without an owner, one by one, to nodes that can run them.
 
 A VM goes where an operator wants it, else to any node: vm-rules.md, Recovery and M6 (f). The queue is the
 inventory itself: the VMs that have no owner. So the next holder goes on where this one ended, and does

@@ -232,7 +232,7 @@ def follow_up(ctx: VmStepContext) -> None:
 
 
 def drop_unopened(ctx: VmStepContext) -> None:
-    """Refuse requests if the epoch was not opened in time, or this node is no longer master. Nothing was changed."""
+    """Refuse requests if the epoch was not opened in time, or this node may no longer lead. Nothing was changed."""
     kept = []
     for request, since in ctx.master.unopened:
         if ctx.facts.may_lead and ctx.now < since + PATIENCE_US:
@@ -263,7 +263,7 @@ def answer_waiting(ctx: VmStepContext) -> None:
 
 
 def find_unaware(ctx: VmStepContext, waiting: Waiting) -> list[NodeId]:
-    """I4: return the late replicas without which the operator could not act on an "ok". They keep quorum, and act."""
+    """I4: return the late replicas that must know of the change before the answer is "ok", because they act on it."""
     behind = acknowledgement.find_behind(ctx, waiting.position)
     if waiting.request.verb is ChangeKind.VM_ADOPT:
         # Until it has stored the adoption, that node may neither pause the VM (M4) nor count it for its watchdog (D2).

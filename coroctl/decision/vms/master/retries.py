@@ -1,6 +1,6 @@
-"""As master: VMs that no node could start, or define. What each one waits for, its alarm, and when it is tried again.
+"""As holder: VMs that no node could start, or define. What each one waits for, its alarm, and when it is tried again.
 
-This is kept in memory only. The next master begins with the shortest pause, and learns the reason from its first try.
+This is kept in memory only. The next holder begins with the shortest pause, and learns the reason from its first try.
 A node that gets the lease back goes on where it was, since nodes may take turns every few seconds (S6).
 """
 

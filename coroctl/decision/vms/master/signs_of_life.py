@@ -1,4 +1,4 @@
-"""As master: note every sign that another node lives.
+"""As holder: note every sign that another node lives.
 
 A node can be cut off from the holder alone, and live well in a majority of others.
 So every new message ID of the node counts: in the node's own datagrams here, and in what each node that is heard here

@@ -1,4 +1,4 @@
-"""As master: decide whether a VM is to run (M10), on an operator's request or its owner's report.
+"""As holder: decide whether a VM is to run (M10), on an operator's request or its owner's report.
 
 Each change is stored as an adoption, which every release can apply. It renews the grant, so a report that the owner
 made before it knew of the change does not count.

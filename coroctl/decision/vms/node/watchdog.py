@@ -37,9 +37,13 @@ def may_feed(vm_state: VmState, facts: Facts) -> bool:
     """
     local = vm_state.local
     unknown = local.domains is None and bool(local.remembered.managed)
-    holds = facts.has_resources or unknown or vm_state.vm_status.running > 0
-    holds = holds or (may_be_starting(vm_state) and vm_state.instance.mutation_flags.start_counts_for_watchdog)
-    holds = holds or may_have_unknown_vm(vm_state, facts)
+    holds = (
+        facts.has_resources
+        or unknown
+        or vm_state.vm_status.running > 0
+        or (may_be_starting(vm_state) and vm_state.instance.mutation_flags.start_counts_for_watchdog)
+        or may_have_unknown_vm(vm_state, facts)
+    )
     quorate = facts.quorate and has_heard_majority(vm_state, facts)
     return quorate or not holds or not vm_state.instance.mutation_flags.feed_needs_quorum
 

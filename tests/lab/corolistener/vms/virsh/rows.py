@@ -29,7 +29,7 @@ class Trial:
     given: str = ""
     """A script that prepares the VM when it has been defined, before its first start and its adoption."""
     devices: str = ""
-    """XML of further devices."""
+    """The XML of the devices that the VM has besides the usual ones."""
     is_adopted_off: bool = False
     begins_elsewhere: bool = False
     """Whether the VM and the steps begin on another host than the one that will lose power."""
