@@ -77,7 +77,7 @@ def _configure_life(verbs: _Verbs) -> None:
     up.add_argument("--extra-ips", default="", metavar="KINDS", help=text)
     up.add_argument("--conf", type=Path, metavar="FILE", help="use this corosync.conf, with the lab's addresses")
     up.add_argument("--corolistener", action="store_true", help="run corolistener on every node")
-    text = "what the master runs: a web page (the default), a database on a shared disk, or a recipe"
+    text = "what the master runs: a web page (the default), a server on a shared disk, or a recipe"
     up.add_argument("--service", choices=catalog.NAMES, default=catalog.PAGE, help=text)
     up.add_argument("--pacemaker", action="store_true", help="run Pacemaker on every node; it has a DC after 20 s")
     up.add_argument("--lease", type=int, metavar="MS", help="lease_ms of corolistener (default: as init chooses it)")

@@ -1,7 +1,8 @@
 """The real services that a lab can run, and the commands with which an operator would set each of them up.
 
-Each has a database ``lab`` with the table ``numbers``, which the user ``lab`` (password ``lab``) may use from anywhere.
-There ``SELECT node()`` returns the name of the node that answers.
+The user ``lab`` (password ``lab``) may connect from anywhere. A database server has the database ``lab`` with the table
+``numbers``, and ``SELECT node()`` returns the name of the node that answers. Samba has the share ``lab``, and the
+node's name is in the file ``name`` of the share ``node``.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ class Service:
     configure: str
     """A shell script for every node."""
     fill: str
-    """A shell script that creates the database. It runs after `configure`, on the node with the mounted disk."""
+    """A shell script that creates the data. It runs after `configure`, on the node with the mounted disk."""
 
     @property
     def mount_unit(self) -> str:
@@ -123,6 +124,22 @@ runuser -u postgres -- $bin/initdb --no-sync --auth=scram-sha-256 --auth-local=p
 echo 'host lab lab all scram-sha-256' >> $cluster/pg_hba.conf
 {_POSTGRESQL_DATABASE}"""
 
+_CONFIGURE_SAMBA = """\
+useradd --uid 2000 --no-create-home --shell /usr/sbin/nologin lab
+mkdir -p /var/log/samba /srv/node
+hostname > /srv/node/name
+cat >> /etc/samba/smb.conf <<END
+
+[lab]
+   path = /srv/share
+   read only = no
+
+[node]
+   path = /srv/node
+END
+printf 'lab\\nlab\\n' | smbpasswd -s -a lab
+"""
+
 MARIADB = Service(
     name="mariadb",
     units="var-lib-mysql.mount mysql.service",
@@ -150,6 +167,15 @@ CONTAINER = Service(
     configure=_CONFIGURE_CONTAINER,
     fill=_FILL_CONTAINER,
 )
+SAMBA = Service(
+    name="samba",
+    units="srv-share.mount smbd.service",
+    port=445,
+    program="smbd",
+    data="/srv/share",
+    configure=_CONFIGURE_SAMBA,
+    fill="chown lab: /srv/share\n",
+)
 
-SERVICES = {"mariadb": MARIADB, "mysql": MARIADB, "postgresql": POSTGRESQL, "container": CONTAINER}
+SERVICES = {"mariadb": MARIADB, "mysql": MARIADB, "postgresql": POSTGRESQL, "container": CONTAINER, "samba": SAMBA}
 NAMES = (PAGE, *SERVICES, *RECIPES)

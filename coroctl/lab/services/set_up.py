@@ -28,7 +28,7 @@ END
 
 
 def set_up(plan: Plan, service: Service) -> None:
-    """Configure the service on every node, and create its database on the shared disk."""
+    """Configure the service on every node, and create its data on the shared disk."""
     unit = _MOUNT_UNIT.format(data=service.data, unit=service.mount_unit, device=shared_disk.DEVICE)
     mount = f"mount {shared_disk.DEVICE} {service.data}\nrmdir {service.data}/lost+found\n"
     first = f"{mount}{service.configure}{service.fill}umount {service.data}\n"
