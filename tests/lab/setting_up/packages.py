@@ -19,15 +19,16 @@ OFFERED = (
 _BUILD_S = 900
 
 
-def repository() -> Path:
-    digest = hashlib.sha256(repr(OFFERED).encode() + Path("/var/lib/dpkg/status").read_bytes())
-    return installation.cached("repository", digest.hexdigest()[:16], _download)
+def repository(offered: tuple[str, ...] = OFFERED, kind: str = "repository") -> Path:
+    """Return the folder of an apt repository. Each `kind` has its own places in the cache."""
+    digest = hashlib.sha256(repr(offered).encode() + Path("/var/lib/dpkg/status").read_bytes())
+    return installation.cached(kind, digest.hexdigest()[:16], lambda folder: _download(offered, folder))
 
 
-def _download(folder: Path) -> None:
+def _download(offered: tuple[str, ...], folder: Path) -> None:
     (folder / "partial").mkdir(parents=True)
     options = ["-o", f"Dir::Cache::archives={folder}", "-o", "Debug::NoLocking=1", "--no-install-recommends"]
-    run(["apt-get", "install", "-qq", "--download-only", "--reinstall", *options, *OFFERED], timeout_s=_BUILD_S)
+    run(["apt-get", "install", "-qq", "--download-only", "--reinstall", *options, *offered], timeout_s=_BUILD_S)
     with (folder / "Packages").open("w") as index:
         for downloaded in sorted(folder.glob("*.deb")):
             file = downloaded.rename(folder / downloaded.name.replace("%", "_"))  # The name becomes part of a URL.
