@@ -6,7 +6,9 @@ import re
 from contextlib import suppress
 from enum import Enum
 from ipaddress import ip_network
+from pathlib import PurePosixPath
 from typing import NamedTuple
+from urllib.parse import quote, unquote
 
 from coroctl.conf.virtual_ips import items
 from coroctl.words import quoted
@@ -21,7 +23,14 @@ class Kind(Enum):
     FORWARDING = "forwarding"
     HOOK = "hook"
     PORT = "port"
+    UNIT = "unit"
+    FILE = "file"
+    USER = "user"
+    GROUP = "group"
 
+
+OF_THE_SERVICE = frozenset({Kind.UNIT, Kind.FILE, Kind.USER, Kind.GROUP})
+"""Release 0.3.0 and earlier refuse a file with these kinds. Their subjects are percent-encoded, as in a URL."""
 
 _DEVICE = (r"[^/:;*'\"]{1,15}", "a device")
 _SUBJECTS = {
@@ -31,6 +40,10 @@ _SUBJECTS = {
     Kind.FORWARDING: ("ipv[46]", "ipv4 or ipv6"),
     Kind.HOOK: ("[A-Za-z0-9_-]+", "the file name of a hook"),
     Kind.PORT: ("[1-9][0-9]{0,4}", "a port number"),
+    Kind.UNIT: (r"[^/*]+\.(service|target|mount|socket|timer|path|automount|swap)", "a unit's name with its suffix"),
+    Kind.FILE: (r"/[^*]*", "the absolute path of a file or a directory, without wildcards"),
+    Kind.USER: (r"[^/:*]+", "a user's name"),
+    Kind.GROUP: (r"[^/:*]+", "a group's name"),
 }
 
 
@@ -41,7 +54,8 @@ class Accepted(NamedTuple):
     subject: str
 
     def __str__(self) -> str:
-        return f"{self.node}:{self.kind.value}:{self.subject}"
+        subject = quote(self.subject, "/@+", errors="surrogateescape") if self.kind in OF_THE_SERVICE else self.subject
+        return f"{self.node}:{self.kind.value}:{subject}"
 
 
 def parse_one(item: str) -> Accepted:
@@ -54,8 +68,15 @@ def parse_one(item: str) -> Accepted:
     pattern, meaning = _SUBJECTS[kind]
     with suppress(ValueError):
         if re.fullmatch(pattern, subject):
-            return Accepted(node, kind, str(ip_network(subject)) if kind is Kind.ROUTE else subject)
+            return Accepted(node, kind, _decode(kind, subject))
     raise ValueError(f"{quoted(item)} does not end in {meaning}")
+
+
+def _decode(kind: Kind, subject: str) -> str:
+    if kind is Kind.ROUTE:
+        return str(ip_network(subject))
+    decoded = unquote(subject, errors="surrogateescape") if kind in OF_THE_SERVICE else subject
+    return str(PurePosixPath(decoded)) if kind is Kind.FILE else decoded
 
 
 def usable(text: str | None) -> list[Accepted]:

@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Any
 
 from coroctl.daemon import clock, lifecycle, manager_conf_watch, master_resources
 from coroctl.daemon.comparison.ports import Ports, is_open
+from coroctl.daemon.comparison.service.watch import ServiceComparison
 from coroctl.daemon.comparison.watch import Comparison
-from coroctl.daemon.comparison.wiring import role_may_open_ports, situation, syn_for_peer
+from coroctl.daemon.comparison.wiring import role_may_open_ports, service_situation, situation, syn_for_peer
 from coroctl.daemon.config_files.draft import drafted
 from coroctl.daemon.config_files.history import History
 from coroctl.daemon.config_files.worker import Files
@@ -164,6 +165,7 @@ class Daemon:
         )
         self.readiness = Readiness(self._found_need)
         self.comparison = Comparison(paths.origins, lambda peer: pull.look(peer, About.TRAITS, PULL_S), self._compared)
+        self.service_comparison = ServiceComparison(pull.service_profile, self._compared)
         self.ports = Ports(lambda host, target: is_open(pull.syn, host, target), lambda: role_may_open_ports(self))
         self._disk: state_file.StateWriter | None = None
 
@@ -290,6 +292,7 @@ class Daemon:
         self._tasks.begin(self.files.watch_edits(self.reporter.note))
         self._tasks.begin(manager_conf_watch.watch(self._manager_conf, self._reconfigure_master))
         self._tasks.begin(self.comparison.watch(lambda: situation(self)))
+        self._tasks.begin(self.service_comparison.watch(lambda: service_situation(self)))
         self._tasks.begin(self.ports.watch(lambda: situation(self), self.comparison.wake.set))
         self.peer_network.serve(self._answer)
         self._tasks.begin(self.node_info.loads.ask_on())
@@ -419,6 +422,7 @@ class Daemon:
         self._step_master(state)
         self.master.stand_by(state)
         self.comparison.follow(has_role=state.role_change.has_resources)
+        self.service_comparison.follow(serves=bool(state.role_change.serving))
         self.master.keeper.serves(self.recent_history.service and self.recent_history.service.lease_id)
         self._step_probes(state)
         if (runs := self.guard.is_there()) != state.environment.guard_runs:
@@ -537,6 +541,8 @@ class Daemon:
                 return pause_requests.answer(self, question.pause)
             case About.TRAITS:
                 return dict(plain(self.comparison.profile))
+            case About.SERVICE:
+                return self.service_comparison.answer(question.revision)
             case About.SYN if question.syn:
                 return await syn_for_peer(self, *question.syn)
             case About.INVENTORY | About.VM:

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from coroctl.daemon.comparison.ports import Ports
+    from coroctl.daemon.comparison.service.watch import ServiceComparison
     from coroctl.daemon.comparison.watch import Comparison
     from coroctl.daemon.config_files.worker import Files
     from coroctl.daemon.control.change_requests import ChangeRequests
@@ -83,6 +84,7 @@ class Observed(Protocol):
     reporter: Reporter
     readiness: Readiness
     comparison: Comparison
+    service_comparison: ServiceComparison
     ports: Ports
     node_info: NodeInfo
 
@@ -239,8 +241,8 @@ def _findings(daemon: Observed) -> Findings:
         is_master=daemon.recent_history.master() == daemon.ready.node,
         fencing=(*fencing.warnings.items(), *fencing.device_warnings().items()),
         readiness=daemon.readiness.warnings,
-        differs=daemon.comparison.differs,
-        uncompared=daemon.comparison.failure,
+        differs=daemon.comparison.differs or daemon.service_comparison.differs,
+        uncompared=daemon.comparison.failure or daemon.service_comparison.failure,
         dead_man=dead_man_of(resources),
         is_switch_closed=daemon.is_switch_closed,
         guard_runs=daemon.guard.is_there(),

@@ -6,13 +6,22 @@ import re
 from typing import TYPE_CHECKING
 
 from coroctl.conf.accepted_differences import usable
+from coroctl.conf.maintenance_record import record_of
 from coroctl.daemon.comparison import port_openers
 from coroctl.daemon.comparison.measure import Setup
 from coroctl.daemon.comparison.ports import Answer, send_syn
+from coroctl.daemon.comparison.service.port_units import checked_port
+from coroctl.daemon.comparison.service.survey import SurveyOrder
+from coroctl.daemon.comparison.service.watch import ServiceSituation
 from coroctl.daemon.comparison.watch import Situation
+from coroctl.daemon.service.members import Members
+from coroctl.daemon.status.node_report import NO_REPORT
+from coroctl.model import Stage
 
 if TYPE_CHECKING:
+    from coroctl.conf.cluster import NodeConf
     from coroctl.daemon.facts import Observed
+    from coroctl.daemon.node_config import MasterConfig
 
 
 def situation(daemon: Observed) -> Situation | None:
@@ -31,13 +40,55 @@ def situation(daemon: Observed) -> Situation | None:
         setup,
         master if compares else None,
         hosts,
-        (own.name, str(node)) if re.fullmatch(r"\w[\w.-]*", own.name) else (str(node), own.name),
+        _names_of(own),
         usable(cluster.listener.accepted_differences),
         daemon.reporter.hooks.is_busy,
         tuple(daemon.ports.traits(setup)),
         daemon.ports.failure,
         daemon.comparison.wanted,
     )
+
+
+def service_situation(daemon: Observed) -> ServiceSituation | None:
+    """Return None if this node is neither the master nor can compare its service with the master's."""
+    cluster = daemon.file.now.cluster
+    resources = daemon.master.resources
+    config = resources.config
+    hosts = {host.nodeid: host for host in cluster.hosts}
+    own = hosts.get(daemon.ready.node)
+    master = daemon.recent_history.master()
+    service = resources.service.found if resources.service else Members()
+    if own is None or master is None or master not in hosts or (config.service and not service.members):
+        return None
+    words = tuple(word for node in cluster.nodes for word in (node.name, *node.addresses))
+    order = SurveyOrder(config.service, service, words, tuple(config.addresses))
+    keys = daemon.peer_network.keys
+    if master == own.nodeid:
+        return ServiceSituation(order, keys, endpoints=_endpoints(config))
+    if own.prio == 0 or daemon.peer_network.transport.reports.get(master, NO_REPORT).is_before_0_4:
+        return None
+    accepted = usable(cluster.listener.accepted_differences)
+    is_quiet = own.suspended or any(map(_is_being_updated, cluster.nodes))
+    return ServiceSituation(order, keys, master, _names_of(hosts[master]), _names_of(own), accepted, is_quiet=is_quiet)
+
+
+def _endpoints(config: MasterConfig) -> list[tuple[str, int]]:
+    """A check that selects one node belongs to another manager, such as Patroni, whose nodes are meant to differ."""
+    if config.service or config.listener.node_check_passes == "one":
+        return []
+    checked = checked_port(config.listener.node_check)
+    return [*((ip, port) for ip in config.addresses for port in config.ports), *([checked] if checked else [])]
+
+
+def _is_being_updated(node: NodeConf) -> bool:
+    """Return True while `maintenance --all` is at this node. That has an alarm, so a run that stops is not hidden."""
+    record = record_of(node.maintenance)
+    return record is not None and record.rolling and record.stage is not Stage.QUEUED
+
+
+def _names_of(node: NodeConf) -> tuple[str, str]:
+    number = str(node.nodeid)
+    return (node.name, number) if re.fullmatch(r"\w[\w.-]*", node.name) else (number, node.name)
 
 
 async def role_may_open_ports(daemon: Observed) -> bool:

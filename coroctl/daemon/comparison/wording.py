@@ -19,14 +19,21 @@ _RUNNABLE = "make it executable, and writable by root only"
 
 
 def warning(found: Sequence[Difference], node: str, accepted: Sequence[Accepted]) -> str:
-    """Describe the first difference, and name the others. It fits into a heartbeat: half a command would do harm."""
+    """Describe the first difference, and name the others."""
     others = [*dict.fromkeys(map(title, found))][1:]
-    text = plain(sentence(*found[0]) + (f"; also differs in {', '.join(others)}" if others else ""))
-    item = Accepted(node, *found[0].name)
+    text = sentence(*found[0]) + (f"; also differs in {', '.join(others)}" if others else "")
+    return with_acceptance([text], Accepted(node, *found[0].name), accepted)
+
+
+def with_acceptance(texts: Sequence[str], item: Accepted, accepted: Sequence[Accepted]) -> str:
+    """Return the first of the texts that fits into a heartbeat with how to accept it. Half a command would do harm."""
     value = shlex.quote(",".join(map(str, (*accepted, item))))
     end = f"; if intended, run `coroctl conf set accepted_differences {value}`"
+    text = next((text for text in map(plain, texts) if len((text + end).encode()) <= DETAIL_MAX), plain(texts[-1]))
     if len((text + end).encode()) > DETAIL_MAX:
         end = f"; if intended, add {item} to accepted_differences"
+    if len(end.encode()) > DETAIL_MAX * 2 // 3:
+        end = "; if intended, add it to accepted_differences"
     if len((text + end).encode()) > DETAIL_MAX:
         end = f" ...{end}"
         text = text.encode()[: max(DETAIL_MAX - len(end.encode()), 0)].decode(errors="ignore").rpartition(" ")[0]
@@ -52,7 +59,7 @@ def sentence(master: Trait, own: Trait) -> str:
         case Kind.HOOK:
             fault, remedy = ("is missing", "copy it") if own.state is State.MISSING else ("cannot run", _RUNNABLE)
             return f"{hooks.FOLDER / own.subject} {fault}, while the master can run it; {remedy}"
-        case Kind.PORT:
+        case _:
             remedy = "allow it in the firewall (also outbound on the other hosts)"
             return f"port {own.subject} is filtered, while it is open on the master; {remedy}"
 

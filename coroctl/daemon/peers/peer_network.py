@@ -79,6 +79,11 @@ class PeerNetwork:
     # Start and stop
 
     @property
+    def keys(self) -> tuple[Key, ...]:
+        """The cluster's keys; the first one encrypts."""
+        return self._keys
+
+    @property
     def transport(self) -> Transport:
         """The datagrams to and from other nodes: there since `speak_as`."""
         assert self._transport is not None

@@ -142,6 +142,11 @@ class PullClient:
         question = Question(None, self.own, "", About.PAUSE, pause=request)
         return await self._ask(master, question, PULL_S, tcp_protocol.looked)
 
+    async def service_profile(self, master: NodeId, revision: str) -> dict[str, Any]:
+        """Return the master's measurement of its service, unless it is `revision`. Raises PullError within PULL_S."""
+        question = Question(None, self.own, "", About.SERVICE, revision=revision)
+        return await self._ask(master, question, PULL_S, tcp_protocol.looked)
+
     async def try_setting(self, source: NodeId, setting: str | bytes, within_s: float) -> dict[str, Any]:
         """Return the objections of `source` to ``KEY VALUE`` or a whole file. Raises PullError within `within_s`."""
         question = Question(None, self.own, "", About.SETTING, setting=setting)

@@ -93,6 +93,7 @@ class About(Enum):
     SYN = "syn"
     TRAITS = "traits"
     PAUSE = "pause"
+    SERVICE = "service"
 
 
 class NewKeys(NamedTuple):
@@ -128,6 +129,8 @@ class Question(NamedTuple):
     syn: tuple[str, str, int, int] | None = None
     """A SYN question has a virtual IP, the address and port on its network that get the SYN, and its source port."""
     pause: PauseRequest | None = None
+    revision: str = ""
+    """A SERVICE question names the profile of the master's service that the standby has already."""
 
 
 Flow = AsyncGenerator[bytes, None]
@@ -182,6 +185,8 @@ def question_bytes(question: Question) -> bytes:  # noqa: C901 - one case for ea
         row["syn"] = question.syn
     if question.pause:
         row["pause"] = question.pause._asdict()
+    if question.revision:
+        row["revision"] = question.revision
     return json.dumps(row).encode()
 
 
@@ -216,8 +221,9 @@ def question(data: bytes) -> Question:
         setting = _setting(row) if about is About.SETTING else ""
         syn = _syn(row["syn"]) if about is About.SYN else None
         pause = _pause(row["pause"]) if about is About.PAUSE else None
+        revision = _text(row.get("revision", ""), 64)
         own, nonce = _identity(row["own"]), _text(row["nonce"], 64)
-        return Question(wanted, own, nonce, about, log, position, vm, keys, bid, failure, setting, syn, pause)
+        return Question(wanted, own, nonce, about, log, position, vm, keys, bid, failure, setting, syn, pause, revision)
     except KeyError as error:
         raise PullError(f"a request without {error}") from error
     except (ValueError, AttributeError, ArgumentError, zlib.error) as error:

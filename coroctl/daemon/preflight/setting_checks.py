@@ -6,7 +6,7 @@ import shlex
 from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
-from coroctl.conf import settable
+from coroctl.conf import accepted_differences, settable
 from coroctl.conf.schema import default_of
 from coroctl.conf.virtual_ips import items, usable, written
 from coroctl.control.preflight import APPLIED
@@ -144,6 +144,22 @@ def _too_old(subject: Subject) -> set[NodeId]:
     return nodes
 
 
+def _accepted_kinds(subject: Subject) -> Iterator[Check]:
+    """Release 0.3.0 and earlier neither load a file that accepts a difference of the service, nor start with one."""
+    values = (new for key, old, new in subject.looked_up.draft.keys if key == "accepted_differences" and new != old)
+    kinds = {item.kind for value in values for item in accepted_differences.usable(value)}
+    if kinds.isdisjoint(accepted_differences.OF_THE_SERVICE):
+        return
+    others = sorted({member.node for member in subject.plan.after.members} - {subject.ctx.instance.node})
+    doubtful = [node for node in others if subject.facts.report(node).is_before_0_4]
+    why = "release 0.3.0 and earlier refuse a file that accepts a unit, file, user or group"
+    if earlier := [subject.label(node) for node in doubtful if node in subject.ctx.heard]:
+        yield checks.safe("release", "", f"upgrade coroctl on {listed(earlier)} first: {why}")
+    elif doubtful:
+        names = listed(map(subject.label, doubtful))
+        yield Check("release", Verdict.FAIL, f"{names} must be upgraded, which cannot be checked now: {why}")
+
+
 def _release(subject: Subject) -> Iterator[Check]:
     if earlier := [subject.label(node) for node in sorted(_too_old(subject))]:
         text = f"upgrade coroctl on {listed(earlier)} first, or edit corosync.conf by hand (coroctl help releases)"
@@ -162,7 +178,7 @@ def _applied(subject: Subject) -> Iterator[Check]:
                 yield Check(APPLIED, Verdict.WARN, f"{name} has not confirmed its virtual IPs: {one.unknown}")
 
 
-CHECKS = (*checks.SAFETY, checks.set_up, _release, _keys, replica_checks.copies, _trials, _applied)
+CHECKS = (*checks.SAFETY, checks.set_up, _release, _accepted_kinds, _keys, replica_checks.copies, _trials, _applied)
 
 
 def effects(subject: Subject) -> Iterator[Effect]:

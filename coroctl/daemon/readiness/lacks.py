@@ -93,6 +93,15 @@ class _Survey:
             members = self._members(self._config.standby_service)
             problems = unit_checks.standby_problems(members, self._service)
         yield from (Lack(text, _WEIGHTS.get(fault, Weight.WARNING), fault, has_alarm=True) for fault, text in problems)
+        if key == "service":
+            yield from _lacking_mounts(self._needs.master_mounts, members)
         if self._is_local:
             yield from Start(self._units(members), members.startable, members.listed).lacks()
             yield from host.of_room() if key == "service" else ()
+
+
+def _lacking_mounts(mounts: Iterable[str], service: Members) -> Iterator[Lack]:
+    """RequiresMountsFor= is silent about a missing unit: the service would start on the empty mount point."""
+    for name in mounts:
+        if service.members and name not in service.names:
+            yield Lack(f"its service would start without {name}, which the master's mounts: copy that unit, and reload")

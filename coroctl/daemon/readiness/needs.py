@@ -20,6 +20,8 @@ class Needs(NamedTuple):
     nodes: tuple[NodeConf, ...] = ()
     service: Members | None = None
     """If the caller supplies the members, systemd is not asked for them again."""
+    master_mounts: tuple[str, ...] = ()
+    """Mount units of the master's service that were missing here when the two were last compared."""
 
 
 class Weight(Enum):

@@ -99,7 +99,7 @@ def _needs(daemon: Observed) -> Needs | None:
     if state is None or not _priority(daemon) or state.role_change.has_resources:
         return None
     members = resources.service.found if resources.service else Members()
-    return Needs(resources.config, service=members)
+    return Needs(resources.config, service=members, master_mounts=daemon.service_comparison.missing_mounts)
 
 
 def _misses_hypervisor(daemon: Observed) -> bool:

@@ -68,7 +68,7 @@ class ServiceSet:
         self._expected: set[str] = set()
         """The members that should run: those of the last start, and those that were seen running since."""
         self._looked_at: int | None = None
-        """`_reloads()` when the members were last found and held back."""
+        """`last_reload()` when the members were last found and held back."""
         self._preparing = asyncio.Lock()
         self._unheeded: list[Unit] = []
         self._stopper = Stopper(owner.stuck)
@@ -96,7 +96,7 @@ class ServiceSet:
     @property
     def is_stale(self) -> bool:
         """True if systemd has loaded its units anew since `hold_back`."""
-        return self._looked_at != _reloads()
+        return self._looked_at != last_reload()
 
     def problems(self) -> list[Problem]:
         unheeded = (Problem(Fault.BAD_UNIT, drop_ins.unheeded(unit)) for unit in self._unheeded)
@@ -108,13 +108,13 @@ class ServiceSet:
     async def hold_back(self, *, free_others: bool = False) -> None:
         """Find the members, and make systemd check the lease before it starts one. Raises ServiceError."""
         async with self._preparing:
-            looked_at = _reloads()
+            looked_at = last_reload()
             await self.find_members()
             self._needs_reload |= drop_ins.write(self.found.names, free_others=free_others and not self.found.refusal)
             hopeless = {unit.Id for unit in self._unheeded}  # the last reload has not helped them
             if self._needs_reload or any(unit.Id not in hopeless for unit in self._not_held_back()):
                 await systemctl.reload()
-                self._needs_reload, looked_at = False, _reloads()
+                self._needs_reload, looked_at = False, last_reload()
                 await self.find_members()
             self._unheeded, self._looked_at = self._not_held_back(), looked_at
 
@@ -361,7 +361,7 @@ def _not_started(unit: Unit, before: int) -> Exception:
     return ServiceError(f"{unit.Id} did not start: {why} (journalctl -u {unit.Id})")
 
 
-def _reloads() -> int:
+def last_reload() -> int:
     """Return a value that changes with each daemon-reload, for which systemd makes its generators' folders anew."""
     try:
         return drop_ins.UNITS.parent.stat().st_mtime_ns

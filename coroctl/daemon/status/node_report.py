@@ -50,6 +50,11 @@ class NodeReport(NamedTuple):
     def is_down_in_pause(self) -> bool:
         return self.pause is not None and bool(self.pause.problem)
 
+    @property
+    def is_before_0_4(self) -> bool:
+        """Whether the sender runs release 0.3.0 or earlier. Also True if it has not been heard."""
+        return not self.release or self.release.startswith("0.3.")
+
     def alarm(self, code: str) -> SharedAlarm | None:
         return next((alarm for alarm in self.alarms if alarm.code == code), None)
 
