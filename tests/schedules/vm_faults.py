@@ -179,9 +179,9 @@ def arrives(cluster: Cluster, fault: Fault) -> None:
             continue
         cluster.checker.guests.migrates(name)
         vm = sim_vm(name, Seen.PAUSED)
-        here.put(vm._replace(domain=vm.domain._replace(arriving=True)))
+        here.begin_arrival(vm._replace(domain=vm.domain._replace(arriving=True)))
         if fault.us:
-            cluster.timeline.after(fault.us, here.drop, name)
+            cluster.timeline.after(fault.us, here.abandon_arrival, name)
         else:
             cluster.timeline.after(COPY_US, switch_over, cluster, here, name)
 
@@ -192,7 +192,7 @@ def switch_over(cluster: Cluster, target: Hypervisor, name: str) -> None:
     running = (one for one in hypervisors if one.runs(name) and not one.has_renamed(name))
     source = next((one for one in running if name not in one.leaving), None)
     if source is None or source.is_away or target.is_away or not target.is_live(name):
-        target.drop(name)
+        target.abandon_arrival(name)
         return
     vm = source.all[name]
     # The driver goes on showing a transient VM that has left, like one that is defined.

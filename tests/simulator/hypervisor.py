@@ -39,6 +39,8 @@ class Hypervisor(SimHypervisor):
         self.migration_faults: set[MigrationFault] = set()
         self.leaving: dict[str, Migration] = {}
         self.arriving: dict[str, Migration] = {}
+        self.defined_before: dict[str, SimVm] = {}
+        """The definitions that were here when their VMs began to arrive."""
         self.withdrawn: list[Command] = []
         """The stops that a pause has interrupted."""
         self.is_away = False
@@ -108,6 +110,7 @@ class Hypervisor(SimHypervisor):
 
     def drop(self, name: str) -> None:
         self.rests(name)
+        self.defined_before.pop(name, None)
         super().drop(name)
 
     def command(self, action: Command) -> None:
@@ -202,4 +205,20 @@ class Hypervisor(SimHypervisor):
         """Remove a VM that has not arrived completely."""
         if self.arriving.get(migration.name) is migration:
             del self.arriving[migration.name]
-            self.drop(migration.name)
+            self.abandon_arrival(migration.name)
+
+    def begin_arrival(self, vm: SimVm) -> None:
+        """Create the paused process into which a migration copies a VM."""
+        name = vm.domain.name
+        self.defined_before.pop(name, None)
+        if name in self.all:
+            self.defined_before[name] = self.all[name]
+        self.put(vm)
+
+    def abandon_arrival(self, name: str) -> None:
+        """End the process of a migration that has failed. As in libvirt, a definition that was here before stays."""
+        definition = self.defined_before.pop(name, None)
+        if definition is None:
+            self.drop(name)
+        else:
+            self.put(definition)

@@ -102,7 +102,7 @@ class Migration:
             self.left_us += self.source.slow.get(self.action.command, 0)
             domain = Domain(self.name, here.domain.uuid, Seen.PAUSED, arriving=True)
             self.target.arriving[self.name] = self
-            self.target.put(here._replace(domain=domain, copied_at=0))
+            self.target.begin_arrival(here._replace(domain=domain, copied_at=0))
             self.timeline.after(STEP_US, self.copy)
 
     def copy(self) -> None:
