@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 OVER_SSH = True
 EXIT_OK, EXIT_ERROR = 0, 1
+_WITNESS = "a witness needs no fence device"
 _WRONG_OUTLET = "but it is running, so its section names the wrong outlet"
 _PORT_CLOSED = (
     "but it is running: its section names the wrong port, or it was fenced (reboot it before you open the port)"
@@ -77,9 +78,11 @@ def run(args: argparse.Namespace) -> int:
             Paths().fence_test.touch()
     for answer in answers:
         print(plain(f"{names[answer.node] or answer.node}: {answer.text}" + (answer.fault and f": {answer.fault}")))
+    unfenceable = [node for node in missing if not cluster.is_witness(node)]
     for node in missing:
-        print(plain(f"{names[node] or node}: there is no section in {file}: it cannot be fenced"))
-    return EXIT_ERROR if missing or any(answer.fault for answer in answers) else EXIT_OK
+        why = f"there is no section in {file}: it cannot be fenced" if node in unfenceable else _WITNESS
+        print(plain(f"{names[node] or node}: {why}"))
+    return EXIT_ERROR if unfenceable or any(answer.fault for answer in answers) else EXIT_OK
 
 
 async def _ask_all(

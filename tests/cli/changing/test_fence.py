@@ -101,6 +101,16 @@ def test_who_has_no_agent_is_named(conf: str, tmp_path: Path, capsys: pytest.Cap
     assert "no node is called 'n8'" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize(
+    ("keys", "code", "words"), [("", 1, "it cannot be fenced"), ("prio: 0\nwitness: on\n", 0, "needs no fence device")]
+)
+def test_only_a_witness_may_lack_a_section(conf, tmp_path, capsys, keys, code, words):
+    (tmp_path / "fence.conf").write_text(f"[n7]\nagent = {tmp_path}/off\n")
+    (tmp_path / "corosync.conf").write_text(CONF.format(tmp_path).replace("nodeid: 9\n", f"nodeid: 9\n{keys}"))
+    assert main(["fence", "test", "--conf", conf]) == code
+    assert capsys.readouterr().out.splitlines()[1].endswith(words)
+
+
 def test_a_closed_port_of_a_running_node_and_takeover_waits(conf, tmp_path, capsys, monkeypatch):
     (tmp_path / "fence.conf").write_text(f"[n7]\nagent = {tmp_path}/off\ncuts = storage\n")
     snapshot = changed(ONE)._replace(cluster_name="c", nodes=(Node(NodeId(7), "n7", "", NodeStatus.JOINED),))
