@@ -1,4 +1,4 @@
-"""Reads the steps of tutorial.md and by-hand.md: where each block of commands runs, and its output."""
+"""Reads the steps of tutorial.md, by-hand.md and samba.md: where each block of commands runs, and its output."""
 
 from __future__ import annotations
 
@@ -8,8 +8,10 @@ from typing import NamedTuple
 
 PAGE = Path(__file__).parents[1] / "docs/guide/tutorial.md"
 BY_HAND = PAGE.with_name("by-hand.md")
+SAMBA = PAGE.with_name("samba.md")
 NODES = ("node1", "node2", "node3")
 WORKSTATION = "your workstation"
+CLIENT = "a client"
 _STEP = re.compile(
     r"^\*\*Power on (?P<power>\w+)\.\*\*$"
     r"|^\*\*On (?P<where>[\w ]+):\*\*\n\n```sh\n(?P<script>.*?)^```\n(?:\n```text\n(?P<output>.*?)^```$)?",
@@ -31,11 +33,13 @@ def steps(text: str) -> list[Commands | PowerOn]:
     return [
         PowerOn(step["power"])
         if step["power"]
-        else Commands(
-            NODES if step["where"] == "every node" else (step["where"],), step["script"], step["output"] or ""
-        )
+        else Commands(_parse_hosts(step["where"]), step["script"], step["output"] or "")
         for step in _STEP.finditer(text)
     ]
+
+
+def _parse_hosts(where: str) -> tuple[str, ...]:
+    return NODES if where == "every node" else tuple(where.split(" and "))
 
 
 def shows(printed: str, expected: str) -> bool:

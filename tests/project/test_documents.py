@@ -155,14 +155,15 @@ def code_blocks(page: Path) -> str:
     return "\n".join([*re.findall(r"(?ms)^ *```sh\n(.*?)^ *```", text), *re.findall(r"(?m)^ {4,}.*", prose(page))])
 
 
-@pytest.mark.parametrize("page", [tutorial.PAGE, tutorial.BY_HAND], ids=lambda page: page.name)
+@pytest.mark.parametrize("page", [tutorial.PAGE, tutorial.BY_HAND, tutorial.SAMBA], ids=lambda page: page.name)
 def test_a_tutorial_is_valid_shell(page: Path) -> None:
     """Lab tests run the pages, but not in `make test`."""
     text = page.read_text()
     steps = [step for step in tutorial.steps(text) if isinstance(step, tutorial.Commands)]
     assert len(steps) == text.count("```sh")
     assert sum(bool(step.output) for step in steps) == text.count("```text")
-    assert {host for step in steps for host in step.hosts} == {*tutorial.NODES, tutorial.WORKSTATION}
+    clients = [tutorial.CLIENT] if page == tutorial.SAMBA else []
+    assert {host for step in steps for host in step.hosts} == {*tutorial.NODES, tutorial.WORKSTATION, *clients}
     script = "".join(step.script for step in steps)
     subprocess.run(["bash", "-n"], input=script, text=True, check=True, timeout=100)
 

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 STEP_S = 900
+REPOSITORY = "/var/local/repository"
 QUICK_MARKS = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
@@ -39,12 +40,14 @@ QUICK_MARKS = [
 ]
 MARKS = [*QUICK_MARKS, pytest.mark.slow]
 
+_USE_REPOSITORY = f"""
+rm -rf /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/* /etc/apt/sources.list.d/* /var/lib/man-db/auto-update
+echo 'deb [trusted=yes] file:{REPOSITORY} ./' > /etc/apt/sources.list
+apt-get update -qq
+"""
 _EMPTY = """
 export DEBIAN_FRONTEND=noninteractive
-rm -rf /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/* /etc/apt/sources.list.d/* /var/lib/man-db/auto-update
-echo 'deb [trusted=yes] file:/var/local/repository ./' > /etc/apt/sources.list
-apt-get update -qq
-apt-get purge -qq -y '?installed?name("^(coroctl|corosync|pacemaker.*|keepalived|nginx.*|postgresql-common)$")'
+apt-get purge -qq -y '?installed?name("^(coroctl|corosync|pacemaker.*|keepalived|nginx.*|samba.*|postgresql-common)$")'
 if [ -e /opt/coroctl ]; then PURGE=1 "$1/scripts/install" uninstall; fi
 rm -rf /etc/corosync /var/lib/corosync
 systemctl add-wants coroctl-lab.target multi-user.target
@@ -78,6 +81,14 @@ class BareHosts(Lab):
 
         with ThreadPoolExecutor() as pool:
             return list(pool.map(on, names or self.names))
+
+    def offer_packages(self, repository: Path, *names: str) -> None:
+        """Make a copy of the repository the only source of apt on these hosts."""
+        for name in names:
+            shutil.copytree(repository, self.path(name, REPOSITORY))
+            # The lab has hidden Python, which dpkg still counts as installed.
+            run(["cp", "-a", *map(str, Path("/usr/bin").glob("python*")), str(self.path(name, "/usr/bin"))])
+        self.shell(_USE_REPOSITORY, *names)
 
     def install(self, wanted: str, *names: str) -> None:
         """Install packages of `packages.OFFERED`, separated by spaces, on these hosts or on all."""
@@ -150,19 +161,18 @@ class BareHosts(Lab):
 
 
 @contextmanager
-def bare_hosts(count: int = 3, *, ordinary: bool = False, networks: int = 1) -> Iterator[BareHosts]:
+def bare_hosts(
+    count: int = 3, *, ordinary: bool = False, networks: int = 1, extra_packages: tuple[str, ...] = ()
+) -> Iterator[BareHosts]:
     """Yield the hosts node1, node2 and so on. `plan.cloud_ip` is a free address on their network.
 
     Ordinary hosts have ufw with only ssh open, and a client behind a router.
     """
-    repository = packages.repository()
+    repository = packages.repository((*packages.OFFERED, *extra_packages))
     wanted = Wanted(name=f"t{os.getpid()}-bare", nodes=count, token_ms=1000, bare=True, lose_unsynced=True)
     hosts = BareHosts(lifecycle.up(replace(wanted, ordinary=ordinary, networks=networks), owner=this_process()))
     try:
-        for name in hosts.names:
-            shutil.copytree(repository, hosts.path(name, "/var/local/repository"))
-            # The lab has hidden Python, which dpkg still counts as installed.
-            run(["cp", "-a", *map(str, Path("/usr/bin").glob("python*")), str(hosts.path(name, "/usr/bin"))])
+        hosts.offer_packages(repository, *hosts.names)
         hosts.shell(_EMPTY)
         if ordinary:
             hosts.shell("ufw delete allow 5405/udp; sync -f /etc")

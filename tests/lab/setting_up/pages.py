@@ -13,6 +13,7 @@ from coroctl.errors import LabError
 from coroctl.interpreter import command
 from coroctl.lab import ssh
 from coroctl.lab.host.run import attempt, until
+from coroctl.lab.plan import CLIENT
 from tests import tutorial
 from tests.lab.setting_up.bare_hosts import STEP_S, BareHosts
 from tests.tutorial import WORKSTATION, Commands, PowerOn
@@ -37,7 +38,10 @@ def follow(lab: BareHosts, page: Path, checkout: Path) -> list[str]:
         if "coroctl keygen" in step.script and not tutorial.shows(printed, step.script):
             different.append(step.script)
         for host in step.hosts:
-            printed = _on_workstation(lab, checkout, step) if host == WORKSTATION else _on_node(lab, host, step)
+            if host == WORKSTATION:
+                printed = _on_workstation(lab, checkout, step)
+            else:
+                printed = _on_node(lab, CLIENT if host == tutorial.CLIENT else host, step)
             print(f"--- on {host}\n{step.script}--- printed\n{printed[-4000:]}")
             if step.output and not tutorial.shows(printed, step.output):
                 different.append(step.script)
