@@ -18,6 +18,7 @@ from coroctl.conf.schema import SECTIONS, Applies, keys_that
 from coroctl.daemon.config_files.draft import drafted
 from coroctl.daemon.node_config import parsed
 from coroctl.daemon.preflight.inputs import SettingTrial
+from coroctl.daemon.status.node_report import NodeReport
 from tests.cli.shell import Shell
 from tests.conf.samples import GOOD
 from tests.daemon.config_files.test_proxmox import TEMPLATE as ON_PROXMOX
@@ -34,10 +35,12 @@ def preview(tmp_path, monkeypatch, capsys):
             edit, wanted, GOOD, None, lambda data: settings._replace(failback=parsed(data).cluster.listener.failback)
         )
 
-    async def run(*words, trials=None, template=None, earlier=()):
+    async def run(*words, trials=None, template=None, earlier=(), reports=None):
         async with simulated(tmp_path, template) as cluster:
             cluster.served[2].trials = trials or cluster.served[2].trials
             cluster.served[2].told["before_protocol_7"] = frozenset(earlier)
+            if reports:
+                cluster.served[2].told["reports"] = reports
             code = await Shell(cluster, 2, monkeypatch).type("conf", "set", *words, "--dry-run")
         return code, "".join(capsys.readouterr())
 
@@ -167,3 +170,13 @@ async def test_a_list_that_drops_an_accepted_difference_is_a_warning(preview, mo
     )
     ended, said = await preview("accepted_differences", value)
     assert (ended, "to keep all, give 2:mtu:eth0,2:port:80" in said) == (0, warns), said
+
+
+@pytest.mark.parametrize(
+    ("value", "release", "code"),
+    [("2:file:/etc/a", "0.4.0", 0), ("2:file:/etc/a", "0.3.0", 4), ("2:user:a", "", 4), ("2:port:80", "0.3.0", 0)],
+)
+async def test_a_kind_of_difference_that_an_earlier_release_rejects_is_refused(preview, value, release, code):
+    reports = {1: NodeReport(release="0.4.0"), 3: NodeReport(release=release)}
+    ended, said = await preview("accepted_differences", value, reports=reports)
+    assert (ended, "upgrade coroctl on node3 first" in said) == (code, bool(code)), said

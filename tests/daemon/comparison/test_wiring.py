@@ -4,8 +4,11 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from coroctl.daemon.comparison.wiring import situation
-from coroctl.daemon.node_config import parsed
+from coroctl.conf.maintenance_record import value_of
+from coroctl.daemon.comparison.wiring import service_situation, situation
+from coroctl.daemon.node_config import master_config_in, parsed
+from coroctl.daemon.status.node_report import NodeReport
+from coroctl.model import Maintenance, Stage
 from tests.conf.cases import changed
 
 
@@ -34,3 +37,46 @@ def test_an_earlier_release_is_neither_asked_nor_sent_a_warning(node):
     now = seen_by(9, earlier=[node])
     assert now.master is None
     assert node not in now.hosts
+
+
+def service_seen_by(node, key_of_9="prio: 40", release="0.4.0", **settings):
+    daemon = MagicMock()
+    daemon.ready.node = node
+    daemon.file.now = parsed(changed("prio: 40", key_of_9))
+    daemon.recent_history.master.return_value = 7
+    daemon.peer_network.transport.reports = {7: NodeReport(release=release)}
+    config = master_config_in(daemon.file.now.cluster, node)
+    daemon.master.resources.config = config._replace(
+        service="", ports=(80,), listener=config.listener._replace(**settings)
+    )
+    return service_situation(daemon)
+
+
+@pytest.mark.parametrize(("release", "asks"), [("", False), ("0.3.0", False), ("0.4.0.dev0", True), ("0.30.1", True)])
+def test_a_master_of_an_earlier_release_is_not_asked_for_its_service(release, asks):
+    assert (service_seen_by(9, release=release) is not None) == asks
+
+
+@pytest.mark.parametrize("key", ["prio: 0", "witness: on"])
+def test_a_node_that_never_serves_does_not_compare_its_service(key):
+    assert service_seen_by(9, key) is None
+
+
+@pytest.mark.parametrize(
+    ("node", "key", "is_quiet"),
+    [
+        (9, "suspended: on", True),
+        (13, "suspended: on", False),
+        (13, f"maintenance: {value_of(Maintenance(Stage.COMMAND, rolling=True))}", True),
+        (13, f"maintenance: {value_of(Maintenance(Stage.QUEUED, rolling=True))}", False),
+        (13, f"maintenance: {value_of(Maintenance(Stage.OUT))}", False),
+    ],
+)
+def test_differences_are_expected_on_a_suspended_node_and_during_a_rolling_update(node, key, is_quiet):
+    assert service_seen_by(node, key).is_quiet == is_quiet
+
+
+@pytest.mark.parametrize(("passes", "ports"), [("all", [80, 8008]), ("one", [])])
+def test_without_a_service_the_ports_name_it_unless_another_manager_selects_the_master(passes, ports):
+    now = service_seen_by(7, node_check="http://127.0.0.1:8008/", node_check_passes=passes)
+    assert [port for _, port in now.endpoints] == ports

@@ -91,17 +91,17 @@ FAULTS = (
     Fault(
         "preloaded-extension-not-installed",
         DATABASE,
-        Outcome.DRILL,
+        Outcome.WARNED,
         *_edited(f"{_POSTGRESQL}/postgresql.conf", "$a shared_preload_libraries = pgaudit"),
     ),
     Fault(
         "uid-differs-after-a-reinstallation",
         DATABASE,
-        Outcome.DRILL,
+        Outcome.WARNED,
         f"id -u postgres > /root/uid; usermod -u 4321 postgres; {_CHOWN}",
         f"usermod -u $(cat /root/uid) postgres; {_CHOWN}",
     ),
-    Fault("pg-hba-lacks-the-clients", DATABASE, Outcome.DRILL, *_edited(f"{_POSTGRESQL}/pg_hba.conf", "/^host lab/d")),
+    Fault("pg-hba-lacks-the-clients", DATABASE, Outcome.WARNED, *_edited(f"{_POSTGRESQL}/pg_hba.conf", "/^host lab/d")),
     Fault(
         "log-volume-full",
         DATABASE,
@@ -130,9 +130,9 @@ FAULTS = (
         "sysctl -w net.ipv4.ip_nonlocal_bind=0; ! systemctl restart haproxy",
         f"sysctl -w net.ipv4.ip_nonlocal_bind=1; {_RESTART}",
     ),
-    Fault("frontend-never-copied", HAPROXY, Outcome.DRILL, *_edited(HAPROXY_CFG, "/^frontend page/,/^$/d", _RESTART)),
+    Fault("frontend-never-copied", HAPROXY, Outcome.WARNED, *_edited(HAPROXY_CFG, "/^frontend page/,/^$/d", _RESTART)),
     Fault("backend-has-moved", HAPROXY, Outcome.WARNED, *_edited(HAPROXY_CFG, "/server app/s/8080/8081/", _RESTART)),
-    Fault("typo-not-yet-reloaded", HAPROXY, Outcome.SERVED, *_edited(HAPROXY_CFG, "s/default_backend/default_bakend/")),
+    Fault("typo-not-yet-reloaded", HAPROXY, Outcome.WARNED, *_edited(HAPROXY_CFG, "s/default_backend/default_bakend/")),
     Fault("image-store-not-mounted", VMS, Outcome.WARNED, f"mount -t tmpfs empty {SHARED}", f"umount {SHARED}"),
     Fault(
         "image-store-read-only",

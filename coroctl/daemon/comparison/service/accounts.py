@@ -66,9 +66,15 @@ def names_in_use(service: Members, owners: Owners) -> Iterator[tuple[Kind, str]]
 def look_up(names: Iterable[tuple[Kind, str]]) -> Iterator[Part]:
     """Yield the accounts that exist here, with their numbers. This blocks."""
     for kind, name in dict.fromkeys(names):
-        with suppress(KeyError):
-            number = pwd.getpwnam(name).pw_uid if kind is Kind.USER else grp.getgrnam(name).gr_gid
+        if (number := find_number(kind, name)) is not None:
             yield Part(kind, name, str(number))
+
+
+def find_number(kind: Kind, name: str) -> int | None:
+    try:
+        return pwd.getpwnam(name).pw_uid if kind is Kind.USER else grp.getgrnam(name).gr_gid
+    except KeyError:
+        return None
 
 
 class OwnerScan:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.comparison.service.host_names import HostNames
 
-ENTRIES_MAX = 2000
+ENTRIES_MAX = 1000
 """One measurement looks at so many entries of directories."""
 TEXT_MAX = 256 << 10
 SIZE_MAX = 256 << 20

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -14,6 +15,7 @@ from coroctl.daemon.comparison.service.port_units import PortUnits
 from coroctl.daemon.comparison.service.survey import Surveyor, SurveyOrder
 from coroctl.daemon.comparison.watch import EVERY_S, PATIENCE_US
 from coroctl.daemon.peers.cluster_keys import derive
+from coroctl.daemon.peers.encryption import DATA_MAX
 from coroctl.daemon.peers.tcp_protocol import PullError
 from coroctl.daemon.worker_thread import WorkerThread
 from coroctl.words import and_more, plain
@@ -151,7 +153,10 @@ class ServiceComparison:
     def _measure_offer(self, order: SurveyOrder, key: Key) -> tuple[Offer, typed_json.Json]:
         profile = self._measure(order, key)
         offer = Offer(now_us(), key.fingerprint, sign(derive(key, _KEY_LABEL), repr(profile)), profile)
-        return offer, typed_json.plain(offer)
+        encoded = typed_json.plain(offer)
+        if len(json.dumps(encoded)) >= DATA_MAX:
+            raise ValueError("the names of the service's files are too long to be sent")
+        return offer, encoded
 
     def _measure(self, order: SurveyOrder, key: Key) -> ServiceProfile:
         return self._surveyor.measure(order).keyed(derive(key, _KEY_LABEL))

@@ -45,12 +45,7 @@ def _describe(mismatch: Mismatch, master: str) -> tuple[str, ...]:
     part, theirs, ours = mismatch
     name = _show(mismatch.subject)
     if part.kind in (Kind.USER, Kind.GROUP):
-        number = f"{'uid' if part.kind is Kind.USER else 'gid'} {theirs and theirs.value}"
-        if ours is None:
-            return f"the {part.kind.value} {name} is missing", f"create it with {number}, which the shared disk uses"
-        tool = "usermod -u" if part.kind is Kind.USER else "groupmod -g"
-        fact = f"the {part.kind.value} {name} has the number {ours.value}, while the master has {number}"
-        return fact, f"the shared disk needs the same on all hosts ({tool})"
+        return _describe_account(mismatch)
     if theirs is None:
         return f"its service has {name}, which the master's lacks", f"remove it, or add it on {master}"
     if ours is None:
@@ -64,6 +59,16 @@ def _describe(mismatch: Mismatch, master: str) -> tuple[str, ...]:
     if all(map(_PLAIN.fullmatch, (master, theirs.path, ours.path))):
         return fact, f"compare it there with `ssh {master} cat {theirs.path} | diff - {ours.path}`", short
     return fact, short
+
+
+def _describe_account(mismatch: Mismatch) -> tuple[str, str]:
+    account = f"the {mismatch.part.kind.value} {_show(mismatch.subject)}"
+    label, tool = ("uid", "usermod -u") if mismatch.part.kind is Kind.USER else ("gid", "groupmod -g")
+    wanted = (mismatch.master or mismatch.part).value
+    if mismatch.standby is None:
+        return f"{account} is missing", f"create it with {label} {wanted}, as on the master"
+    fact = f"{account} has {label} {mismatch.standby.value}, while the master has {wanted}"
+    return fact, f"the shared disk needs the same number on all hosts ({tool})"
 
 
 def _show(name: str) -> str:
