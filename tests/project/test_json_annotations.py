@@ -34,6 +34,8 @@ NEVER_JSON = {
     "daemon.readiness.trial.Change",
     "daemon.status.facts.DaemonFacts",
     "daemon.comparison.measure.Setup",
+    "daemon.comparison.service.survey.SurveyOrder",
+    "daemon.comparison.service.watch.ServiceSituation",
     "daemon.comparison.watch.Situation",
     "daemon.control.change_requests.DaemonParts",
     "daemon.core_loop.Adapters",

@@ -195,7 +195,7 @@ ROWS = (
         "make it match the master, or clients may fail after a failover; coroctl events describes each difference;"
         " see coroctl help readiness", takeover=DOUBTFUL),
     row("failover.uncompared", DEGRADED, "cannot be compared with the other hosts[: {detail}]",
-        "check whether ip route and ls /etc/corolistener/hooks.d respond there and on the master;"
+        "check that ip route responds there and on the master, and that the hooks and the service's files can be read;"
         " see coroctl help readiness", takeover=UNAFFECTED),
     row("failover.standby-service", DEGRADED, "the standby service is not running[: {detail}]",
         "check the unit's journal; corolistener keeps restarting it", takeover=DOUBTFUL),

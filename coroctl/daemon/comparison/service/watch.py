@@ -192,14 +192,13 @@ class ServiceComparison:
 
     def _judge(self, found: Sequence[Mismatch], own: ServiceProfile, now: ServiceSituation) -> None:
         """A difference counts when both hosts have measured it twice, since a change reaches them one by one."""
-        certain = [mismatch for mismatch in found if not mismatch.is_unknown]
-        lasting = [mismatch for mismatch in certain if mismatch.name in self._suspects]
-        self._suspects = {mismatch.name for mismatch in certain}
-        mounts = [mismatch for mismatch in lasting if now.order.setting and is_missing_mount(mismatch, own)]
-        self.missing_mounts = tuple(mismatch.subject for mismatch in mounts)
-        self._report([] if now.is_quiet else [mismatch for mismatch in lasting if mismatch not in mounts], now)
-        unknown = [mismatch for mismatch in found if mismatch.is_unknown]
-        if unknown and not now.is_quiet:
+        mounts = {mismatch.name for mismatch in found if now.order.setting and is_missing_mount(mismatch, own)}
+        others = [] if now.is_quiet else [mismatch for mismatch in found if mismatch.name not in mounts]
+        certain = [mismatch for mismatch in others if not mismatch.is_unknown]
+        self.missing_mounts = tuple(sorted(unit for _, unit in mounts & self._suspects))
+        self._report([mismatch for mismatch in certain if mismatch.name in self._suspects], now)
+        self._suspects = mounts | {mismatch.name for mismatch in certain}
+        if unknown := [mismatch for mismatch in others if mismatch.is_unknown]:
             self._obstacle = wording.word_unknown(unknown[0], now.master_names[0]) + and_more(len(unknown) - 1)
         else:
             self._note_result()

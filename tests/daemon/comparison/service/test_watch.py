@@ -144,6 +144,7 @@ def test_a_rolling_update_hides_differences_but_not_a_missing_mount(pair):
     assert pair.compare() == ""
     assert pair.standby.daemon.missing_mounts == ("disk.mount",)
     pair.is_quiet = False
+    assert pair.compare(1) == "", "the run may only be between two nodes"
     assert pair.compare(1).startswith("the program @/bin/shopd is not the same; ")
 
 
