@@ -25,7 +25,7 @@ _NOT_ELIGIBLE: Final = (  # decision/lease_types.py:Reason
     Row("starting", INFO, "corolistener is starting"),
     Row("leftovers", INFO, "cleaning up after its time as master", f"if this lasts, {_JOURNAL}"),
     Row("untrusted", WARNING, "its state is new or lost: it waits for the others", "start corolistener on all nodes"),
-    Row("holdoff", INFO, "corolistener has just started"),
+    Row("holdoff", INFO, "corolistener has just started, or corosync is restarting"),
     Row("stopping", INFO, "corolistener is stopping"),
     Row("not-quorate", WARNING, "no quorum", "bring the offline nodes back, or fix the network partition"),
     Row("stale", WARNING, "its configuration is outdated"),

@@ -14,7 +14,17 @@ from coroctl.decision.actions import Action, Alarm, Wake
 from coroctl.decision.config import adopt, closed_ports, member, requests, rollout
 from coroctl.decision.fast_path import can_take_fast_path, is_idle
 from coroctl.decision.heartbeat import send_again, send_if_due
-from coroctl.decision.lease import cleanup, eligibility, former_holders, holder, peers, persistence, promotion, voter
+from coroctl.decision.lease import (
+    cleanup,
+    eligibility,
+    former_holders,
+    holder,
+    peers,
+    persistence,
+    promotion,
+    quorum,
+    voter,
+)
 from coroctl.decision.lease_types import FIRST, Entry, LeaseState, PersistentState, Reason, RuntimeState
 from coroctl.decision.log import alarm
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
@@ -94,10 +104,10 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             peers.noticed(ctx, sender, message_id)
         case events.Tick():
             pass
-        case events.Membership(members, quorate):
-            ctx.environment = ctx.environment._replace(members=members, quorate=quorate, gone_at=0)
+        case events.Membership():
+            quorum.note_membership(ctx, event)
         case events.CorosyncGone():
-            ctx.environment = ctx.environment._replace(gone_at=ctx.environment.gone_at or ctx.now)
+            quorum.note_corosync_gone(ctx)
         case events.Uplink(carrier, ping):
             ctx.environment = ctx.environment._replace(carrier=carrier, ping=ping)
             ctx.probes = ctx.probes._replace(target_lost_at=0 if ping else ctx.probes.target_lost_at or ctx.now)
@@ -300,6 +310,8 @@ def resume(ctx: StepContext, start: Start, record: PersistentState) -> None:
         service_from=ctx.now + start.settings.service_kill_us,
         resumed=True,
     )
+    if not start.quorate:
+        quorum.assume_restart(ctx)
     # The guard stays armed for the former run until echoes of this one prolong the lease.
     ctx.role_change = RoleChange(
         serving=start.serving, has_resources=start.serving, started=ctx.now, guard_until=run.guard_until

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, assert_never
 from coroctl.decision import last_resort, probes, vm_leader
 from coroctl.decision.actions import LogEvent, Step
 from coroctl.decision.config import rollout
-from coroctl.decision.lease import former_holders, holder, promotion, voter
+from coroctl.decision.lease import former_holders, holder, promotion, quorum, voter
 from coroctl.decision.lease.cleanup import begin, holds_back_release
 from coroctl.decision.lease.survey import Survey, survey_peers
 from coroctl.decision.lease_types import (
@@ -188,7 +188,7 @@ def as_holder(ctx: StepContext, survey: Survey) -> None:
     holder.advance(ctx)
     own, until = ctx.claim.lease_id, ctx.claim.lease_until()
     end = until or ctx.claim.until
-    if survey.quorum_lost:
+    if survey.quorum_lost and not quorum.may_stop_cleanly(ctx):
         holder.lose_lease(ctx, LeaseLoss.QUORUM_LOST)
     elif is_superseded(ctx):
         holder.lose_lease(ctx, LeaseLoss.NEWER_HOLDER)
@@ -203,16 +203,34 @@ def as_holder(ctx: StepContext, survey: Survey) -> None:
     if until > before:
         holder.write_run(ctx)
     former_holders.review(ctx)
+    if survey.quorum_lost:
+        stop_without_quorum(ctx)
+        return
     if not ctx.role_change.demoting:
         decide_role_change(ctx, survey)
-    # Carry the promotion or demotion on as far as it goes without waiting.
+    advance_role_change(ctx)
+    if ctx.claim.lease_state is LeaseState.HOLDER:
+        rollout.manage(ctx)
+
+
+def advance_role_change(ctx: StepContext) -> None:
+    """Carry the promotion or demotion on as far as it goes without waiting."""
     done: RoleChange | None = None
     while ctx.role_change is not done and ctx.claim.lease_state is LeaseState.HOLDER:
         done = ctx.role_change
         holder.renew_dead_man(ctx)
         promotion.go_on(ctx)
-    if ctx.claim.lease_state is LeaseState.HOLDER:
-        rollout.manage(ctx)
+
+
+def stop_without_quorum(ctx: StepContext) -> None:
+    """Stop the service under the lease, and then end the lease (L19). If quorum returns first, this node serves again.
+
+    No change of the file is decided meanwhile: it would not wait for the nodes that corosync no longer lists.
+    """
+    promotion.demote(ctx, release=False)
+    advance_role_change(ctx)
+    if ctx.claim.lease_state is LeaseState.HOLDER and not ctx.role_change.steps:
+        holder.lose_lease(ctx, LeaseLoss.QUORUM_LOST)
 
 
 def is_superseded(ctx: StepContext) -> bool:

@@ -57,8 +57,11 @@ class Environment(NamedTuple):
 
     members: frozenset[NodeId] = frozenset()
     quorate: bool = False
+    """What corosync reports, or what it reported before it ended, for as long as the grace lasts (L18)."""
     gone_at: int = 0
-    """When the connection to corosync was lost; 0 while there is a connection."""
+    """When the connection to corosync was lost; 0 once a report of the next corosync has been accepted (L18)."""
+    withheld_members: frozenset[NodeId] = frozenset()
+    """The members that a restarted corosync has reported without quorum. They count only if the grace ends (L18)."""
     carrier: bool = True
     ping: bool = True
     cut_off: bool = False
@@ -68,7 +71,7 @@ class Environment(NamedTuple):
     majority_at: int = 0
     """When this node last heard a majority."""
     quorum_since: int = 0
-    """When quorum last returned after an outage (`eligibility.track_quorum`); 0: this daemon has never had it."""
+    """When quorum last returned after an outage (`quorum.track_quorum`); 0: this daemon has never had it."""
     quorum_lost_at: int = 0
     """Since when this node has no quorum; 0 while it has."""
     paused: bool | None = None

@@ -10,7 +10,6 @@ from coroctl.daemon.service.supervisors import PROBE_US, RECOVERY_US
 from coroctl.decision.actions import LoadFile, RenewDeadMan, RunStep, Send, StageFile, Step, Store
 from coroctl.decision.events import (
     AddressGone,
-    CorosyncGone,
     DeadManGone,
     Guard,
     HostsSilent,
@@ -328,13 +327,10 @@ def corosync_freeze(cluster: Cluster, fault: Fault) -> None:
 
 
 def corosync_restart(cluster: Cluster, fault: Fault) -> None:
-    """Kill corosync (kill -9) and start it again: the daemon loses its connection."""
-    node = NodeId(fault.node)
-    cluster.corosync.down.add(node)
-    cluster.note(node, "corosync is gone")
-    cluster.sim_nodes[node].deliver(CorosyncGone())
-    cluster.corosync.changed(graceful=True)
-    later(cluster, fault, cluster.corosync.start, cluster.sim_nodes[node])
+    """Stop corosync, or with ``kill`` kill it, and start it again: the daemon loses its connection."""
+    sim_node = cluster.sim_nodes[NodeId(fault.node)]
+    cluster.corosync.end(sim_node, graceful="kill" not in fault.extra)
+    later(cluster, fault, cluster.corosync.start, sim_node)
 
 
 def corosync_back(cluster: Cluster, node: NodeId) -> None:

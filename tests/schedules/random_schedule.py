@@ -125,6 +125,16 @@ def plain(kind: Kind, longest: int = 10 * SECOND) -> Callable[[Random, int, int,
     return make
 
 
+def corosync_restarts(random: Random, at: int, node: int, nodes: int) -> list[Fault]:
+    """Restart or kill one corosync, keep one away for longer than the grace, or restart all within a second."""
+    way = random.choice(("restart", "kill", "stop", "all"))
+    if way == "all":
+        moments = {other: at + random.randrange(SECOND) for other in range(1, nodes + 1)}
+        return [Fault(moment, Kind.COROSYNC_RESTART, other, 2 * SECOND) for other, moment in moments.items()]
+    us = span(random, at, 20 * SECOND if way == "stop" else 2 * SECOND)
+    return [Fault(at, Kind.COROSYNC_RESTART, node, us, ("kill",) if way == "kill" else ())]
+
+
 def within(random: Random, at: int, node: int, _: int) -> list[Fault]:
     """Stop a process between two actions."""
     kind = random.choice((Kind.FREEZE_WITHIN, Kind.FREEZE_ALL_WITHIN, Kind.KILL_WITHIN, Kind.OFF_WITHIN))
@@ -341,7 +351,7 @@ CHOICES: tuple[tuple[int, Callable[[Random, int, int, int], list[Fault]]], ...] 
     (2, duplicate),
     (5, lying),
     (2, plain(Kind.COROSYNC_FREEZE, 16 * SECOND)),
-    (2, plain(Kind.COROSYNC_RESTART, 2 * SECOND)),
+    (2, corosync_restarts),
     (2, disk_full),
     (1, busy),
     (3, disk_slow),

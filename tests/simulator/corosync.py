@@ -9,7 +9,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING
 
-from coroctl.decision.events import ConfigurationLoaded
+from coroctl.decision.events import ConfigurationLoaded, CorosyncGone
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world import corosync
 from coroctl.sim.world.corosync import View
@@ -19,12 +19,15 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from coroctl.model import NodeId
+    from coroctl.sim.world.cluster import Cluster
     from coroctl.sim.world.node import SimNode
 
 FETCH_US = 10 * SECOND
 """After this time a node starts with the file that it has."""
 ASKS_AGAIN_US = 300 * MS
 RESTARTS_US = SECOND
+LINKS_UP_US = 1500 * MS
+"""How long a corosync that has just started is alone, until knet has brought its links up."""
 
 
 class Mode(Enum):
@@ -42,7 +45,13 @@ class Mode(Enum):
 class Corosync(corosync.Corosync):
     """The corosync of all nodes."""
 
-    mode = Mode.HONEST
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.mode = Mode.HONEST
+        self.alone_until: dict[NodeId, int] = {}
+        """When the links of each restarted corosync come up."""
+        self.ended: set[NodeId] = set()
+        """The nodes whose corosync has ended. After a mere boot, the lone view would tell the daemon nothing new."""
 
     def settle(self) -> None:
         if self.mode is not Mode.SILENT:
@@ -53,6 +62,18 @@ class Corosync(corosync.Corosync):
             return View(frozenset(dict(self.cluster.voters(node))), quorate=True)
         view = super().view(node)
         return view._replace(quorate=view.quorate or self.mode is Mode.QUORATE_EVERYWHERE)
+
+    def linked_in_ring(self, one: NodeId, other: NodeId) -> bool:
+        links_up_at = max(self.alone_until.get(one, 0), self.alone_until.get(other, 0))
+        return self.cluster.timeline.now >= links_up_at and super().linked_in_ring(one, other)
+
+    def end(self, sim_node: SimNode, *, graceful: bool) -> None:
+        """End a node's corosync. The others hear at once of a clean stop, and of a crash only by their timeout."""
+        self.down.add(sim_node.node)
+        self.ended.add(sim_node.node)
+        self.cluster.note(sim_node.node, "corosync is gone")
+        sim_node.deliver(CorosyncGone())
+        self.changed(graceful=graceful)
 
     def start(self, sim_node: SimNode, then: Callable[[], None] | None = None) -> None:
         """Run `coroctl fetch`, then start corosync. `then` is called when the first fetch has ended."""
@@ -80,7 +101,20 @@ class Corosync(corosync.Corosync):
             return
         self.down.discard(node)
         self.views.pop(node, None)
-        self.changed(graceful=True)
+        if node in self.ended:
+            self.ended.discard(node)
+            self.begin_alone(node)
+        else:
+            self.changed(graceful=True)
+
+    def begin_alone(self, node: NodeId) -> None:
+        """Have a restarted corosync report a membership of itself alone, and join the others when its links are up."""
+        timeline = self.cluster.timeline
+        self.alone_until[node] = timeline.now + LINKS_UP_US
+        if self.mode is not Mode.SILENT:
+            self.views[node] = self.view(node)
+            self.report_view(node)
+        timeline.after(LINKS_UP_US, self.settle)
 
     def has_newer_peers(self, sim_node: SimNode) -> bool:
         """Return whether a corosync that can be reached has loaded a higher config_version."""

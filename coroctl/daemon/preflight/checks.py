@@ -21,7 +21,8 @@ from coroctl.daemon.preflight.votes import afterwards, changes_list, margin, now
 from coroctl.daemon.status.facts import why_unreachable
 from coroctl.decision.config import adopt
 from coroctl.decision.config.closed_ports import is_readmission
-from coroctl.decision.lease.eligibility import ADDRESS_CHECKS, quorate
+from coroctl.decision.lease.eligibility import ADDRESS_CHECKS
+from coroctl.decision.lease.quorum import is_in_grace
 from coroctl.decision.lease_types import FAILED_BEFORE, NOBODY, PASSING, Identity, Reason
 from coroctl.decision.operator_requests import EDITED, Request
 from coroctl.decision.settings import SECOND, Fencing
@@ -49,7 +50,11 @@ CURABLE = {
 
 
 def quorate_here(subject: Subject) -> Iterator[Check]:
-    yield safe("quorate", votes_in_words(subject) if quorate(subject.ctx) else "", "this node is not quorate")
+    environment = subject.ctx.environment
+    if is_in_grace(environment):  # The other checks would judge by the members from before the restart.
+        yield safe("quorate", "", "corosync on this node is stopped, or has not rejoined the cluster yet")
+    else:
+        yield safe("quorate", votes_in_words(subject) if environment.quorate else "", "this node is not quorate")
 
 
 def _holder(subject: Subject) -> Iterator[Check]:

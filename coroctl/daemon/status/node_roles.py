@@ -16,7 +16,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.status.recent_history import RecentHistory, serves
-from coroctl.decision.lease.eligibility import SILENCE_US
+from coroctl.decision.lease.quorum import SILENCE_US
 from coroctl.decision.lease_types import AdvertisedState, LeaseId, LeaseState, Reason
 from coroctl.model import Cause, NodeId, Role
 
@@ -74,7 +74,7 @@ def _is_suspended(ctx: StepContext, past: RecentHistory, node: NodeId, advertise
         # While it stops its service, it may still have the address. If it holds the lease after that, it is a
         # coordinator.
         down = said_us >= settings.service_stop_us + settings.service_kill_us
-        return advertised.reason is Reason.NOT_QUORATE or (advertised.reason is Reason.SUSPENDED and down)
+        return advertised.reason in (Reason.NOT_QUORATE, Reason.SUSPENDED) and down
     if (member is not None and member.suspended) or advertised.reason in (Reason.SUSPENDED, Reason.NOT_QUORATE):
         return True
     return advertised.reason is Reason.HEARS_TOO_FEW and said_us >= settings.promise_us + SILENCE_US

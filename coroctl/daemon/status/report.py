@@ -14,7 +14,6 @@ from coroctl.daemon.status.node_roles import Holder, holder_of, role, why_not_ma
 from coroctl.daemon.status.replica_report import awaited_by_holder, lagging_successor, replica_of
 from coroctl.decision.actions import Alarm
 from coroctl.decision.lease import peers
-from coroctl.decision.lease.eligibility import quorate
 from coroctl.decision.lease.former_holders import waited_for
 from coroctl.decision.lease_types import CANNOT_VOTE, NOBODY, Reason, eligibility_of
 from coroctl.decision.replicas import in_force
@@ -209,7 +208,7 @@ def _corosync(ctx: StepContext, facts: DaemonFacts) -> Json:
     return {
         "connected": not lost,
         "lost_ms": (ctx.now - ctx.environment.gone_at) // 1000 if lost else None,
-        "quorate": quorate(ctx),
+        "quorate": ctx.environment.quorate,
         "members": sorted(ctx.environment.members),
         "transport": facts.transport,
         "votes": None if lost else plain(facts.votes),

@@ -9,12 +9,11 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision import last_resort, probes
 from coroctl.decision.actions import LogEvent, Step
-from coroctl.decision.lease import peers
+from coroctl.decision.lease import peers, quorum
 from coroctl.decision.lease.cleanup import begin
 from coroctl.decision.lease_types import CLAIMS, Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.log import log
 from coroctl.decision.replicas import own_copy
-from coroctl.decision.settings import SECOND
 from coroctl.model import Role
 
 if TYPE_CHECKING:
@@ -22,21 +21,6 @@ if TYPE_CHECKING:
 
     from coroctl.decision.lease.survey import Survey
     from coroctl.decision.state import StepContext
-
-CONNECTION_GRACE_US = 5 * SECOND
-"""A corosync that is restarted at once is back, with a new membership, within this time."""
-SILENCE_US = 5 * SECOND
-"""Quorum counts as lost if no majority was heard for P and this time, whatever corosync says."""
-OUTAGE_US = 5 * SECOND
-"""A shorter loss of quorum is not counted: corosync may take that long to regroup after a single failure."""
-
-
-def quorate(ctx: StepContext) -> bool:
-    """Return what corosync reports, or what it reported before the connection was lost a moment ago."""
-    environment = ctx.environment
-    return environment.quorate and (
-        not environment.gone_at or not ctx.is_due(environment.gone_at + CONNECTION_GRACE_US)
-    )
 
 
 def is_out_of_service(ctx: StepContext) -> bool:
@@ -70,6 +54,11 @@ def lacks_systemd(ctx: StepContext) -> bool:
     return not ctx.environment.systemd_answers and ctx.claim.lease_state not in CLAIMS
 
 
+def awaits_corosync(ctx: StepContext) -> bool:
+    """Return True if the grace of L18 runs, which keeps a claim or a lease, but begins none: quorum may be gone."""
+    return quorum.is_in_grace(ctx.environment) and ctx.claim.lease_state not in CLAIMS
+
+
 def is_cut_off(ctx: StepContext) -> bool:
     """Return True if clients cannot reach this node (S2). That does not keep an elected node from its promotion."""
     is_lost = ctx.environment.cut_off and not ctx.reach.drops_pings
@@ -90,7 +79,8 @@ LEASE_CHECKS: Checks = (
     (Reason.UNTRUSTED, lambda ctx: not ctx.disk.wanted.trusted),
     (Reason.HOLDOFF, lambda ctx: not ctx.is_due(ctx.instance.holdoff_until)),
     (Reason.STOPPING, lambda ctx: ctx.instance.stopping),
-    (Reason.NOT_QUORATE, lambda ctx: not quorate(ctx)),
+    (Reason.NOT_QUORATE, lambda ctx: not ctx.environment.quorate),
+    (Reason.HOLDOFF, awaits_corosync),
     (Reason.HEARS_TOO_FEW, lambda ctx: not peers.hears_majority(ctx)),
     (Reason.BACKOFF, lambda ctx: not ctx.is_due(ctx.claim.backoff_until)),
     (Reason.HANDED_OVER, lambda ctx: not ctx.is_due(ctx.claim.handed_until)),
@@ -136,16 +126,12 @@ def judge(ctx: StepContext) -> None:
         if peer.advertised is not None
     ]
     majority_at = max(environment.majority_at, ctx.files.voters.reached([*times, (ctx.now, ctx.instance.node)]))
+    ctx.environment = environment._replace(majority_at=majority_at)
+    quorum.review_grace(ctx)
     unfit = first(ctx, ADDRESS_CHECKS)
     reason = first(ctx, LEASE_CHECKS) or unfit
     able_since = 0 if eligibility_of(reason) is Eligibility.NONE else environment.able_since or ctx.now
-    ctx.environment = environment._replace(reason=reason, unfit=unfit, able_since=able_since, majority_at=majority_at)
-
-
-def quorum_lost(ctx: StepContext) -> bool:
-    """Return True if corosync is not quorate here, or no majority was heard for P + 5 s."""
-    silent_at = ctx.environment.majority_at + ctx.files.settings.promise_us + SILENCE_US
-    return not quorate(ctx) or ctx.is_due(silent_at)
+    ctx.environment = ctx.environment._replace(reason=reason, unfit=unfit, able_since=able_since)
 
 
 ROLE_EVENTS = {Role.MASTER: LogEvent.MASTER, Role.SLAVE: LogEvent.SLAVE, Role.SUSPENDED: LogEvent.SUSPENDED}
@@ -156,7 +142,7 @@ def update_role(ctx: StepContext, survey: Survey) -> None:
 
     Pause the managed VMs of a suspended node. Later, resume only VMs that this daemon has paused.
     """
-    track_quorum(ctx, lost=survey.quorum_lost)
+    quorum.track_quorum(ctx, lost=survey.quorum_lost)
     environment, role_change = ctx.environment, ctx.role_change
     role, why = Role.SLAVE, environment.reason
     if ctx.claim.lease_state is LeaseState.HOLDER and role_change.has_resources:
@@ -165,7 +151,7 @@ def update_role(ctx: StepContext, survey: Survey) -> None:
     elif is_out_of_service(ctx):
         role, why = Role.SUSPENDED, Reason.SUSPENDED
     elif survey.quorum_lost:
-        role, why = Role.SUSPENDED, Reason.HEARS_TOO_FEW if quorate(ctx) else Reason.NOT_QUORATE
+        role, why = Role.SUSPENDED, Reason.HEARS_TOO_FEW if ctx.environment.quorate else Reason.NOT_QUORATE
     # A coordinator holds the lease, and neither has the address nor may have it.
     coordinates = ctx.claim.lease_until() > ctx.now and not role_change.has_resources and environment.unfit is not None
     paused = role is Role.SUSPENDED if ctx.instance.counter_stored else environment.paused
@@ -178,17 +164,3 @@ def update_role(ctx: StepContext, survey: Survey) -> None:
         log(ctx, ROLE_EVENTS[role], why)
     if paused is not environment.paused:
         begin(ctx, Step.PAUSE_VMS if paused else Step.RESUME_VMS)
-
-
-def track_quorum(ctx: StepContext, *, lost: bool) -> None:
-    """Update `Environment.quorum_since`. A daemon's first quorum counts as a return: its node may just have booted.
-
-    No rule of the lease uses that time; fencing does (vms/master/dead_nodes.py).
-    """
-    environment = ctx.environment
-    lost_at, since = environment.quorum_lost_at, environment.quorum_since
-    if lost and not lost_at:
-        ctx.environment = environment._replace(quorum_lost_at=ctx.now)
-    elif not lost and (lost_at or not since):
-        returned = not since or ctx.now - lost_at >= OUTAGE_US
-        ctx.environment = environment._replace(quorum_lost_at=0, quorum_since=ctx.now if returned else since)

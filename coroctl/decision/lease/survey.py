@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision import probes
 from coroctl.decision.lease import peers
-from coroctl.decision.lease.eligibility import quorum_lost
+from coroctl.decision.lease.quorum import is_quorum_lost
 from coroctl.decision.lease_types import Eligibility, LeaseState
 
 if TYPE_CHECKING:
@@ -40,4 +40,4 @@ def survey_peers(ctx: StepContext) -> Survey:
         belongs = node in files.voters.weights or files.settings.member(node) is not None
         if belongs and (not holding or node in ctx.environment.members):
             ranks[node] = peers.rank(ctx, node, preferred)
-    return Survey(quorum_lost(ctx), ranks[me][0], ranks, max(ranks, key=ranks.__getitem__))
+    return Survey(is_quorum_lost(ctx), ranks[me][0], ranks, max(ranks, key=ranks.__getitem__))

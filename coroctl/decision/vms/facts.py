@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.decision.lease.eligibility import quorum_lost
 from coroctl.decision.lease.former_holders import waited_for_here
+from coroctl.decision.lease.quorum import is_quorum_lost
 from coroctl.decision.lease_types import NOBODY, LeaseId, LeaseState, MessageId
 from coroctl.decision.state import StepContext
 from coroctl.decision.vms.types import EMPTY, VmStatus
@@ -75,7 +75,7 @@ class Facts(NamedTuple):
     has_resources: bool
     """The virtual IP, the service or the lock file may be on this node, also while they are being removed."""
     quorate: bool
-    """This node has not lost quorum (eligibility.quorum_lost)."""
+    """This node has not lost quorum (`is_quorum_lost`), or still has a lease under which its service stops (L19)."""
     sent_at: int
     """When this node sent its newest heartbeat: the heartbeat's sequence number."""
     fencing: Fencing
@@ -97,7 +97,7 @@ class Facts(NamedTuple):
     out_of_service: bool = False
     """This node is suspended by an operator, or fenced by storage, whether or not it has quorum."""
     is_coordinator: bool = False
-    """This node holds a valid lease, and is neither master nor a witness."""
+    """This node holds a valid lease, and is neither master nor a witness, nor without quorum."""
 
     @property
     def may_lead(self) -> bool:
@@ -118,6 +118,8 @@ def facts_of(state: State, now: int) -> Facts:
     lease_us = max(claim.lease_us, settings.lease_us)
     own = claim.lease_id if claim.lease_state is LeaseState.HOLDER else None
     until = claim.lease_until() if own is not None else 0
+    # L19: such a holder only stops its service. It must fence nobody, as its corosync lists too few members.
+    is_stopping_without_quorum = until > now and state.environment.quorum_lost_at > 0
     voters = state.files.voters
     nodes = {
         node: node_fact(peer, peer.advertised, now - lease_us, state, node)
@@ -125,6 +127,7 @@ def facts_of(state: State, now: int) -> Facts:
         if peer.advertised is not None
     }
     is_master = until > now and state.role_change.has_resources and not state.role_change.demoting
+    is_witness = settings.is_witness(state.instance.node)
     return Facts(
         leader_of(state, nodes),
         until,
@@ -139,7 +142,7 @@ def facts_of(state: State, now: int) -> Facts:
         state.environment.members,
         state.instance.stopping,
         state.role_change.has_resources or bool(state.role_change.cleaning),
-        not quorum_lost(StepContext(state, now, 0)),
+        is_stopping_without_quorum or not is_quorum_lost(StepContext(state, now, 0)),
         state.heartbeat.sequence,
         settings.fencing,
         settings.migrates,
@@ -152,7 +155,7 @@ def facts_of(state: State, now: int) -> Facts:
         state.disk.wanted.decided.takeover_waits,
         strangers=tuple((node, peer.stranger) for node, peer in state.peers.items() if peer.stranger),
         out_of_service=is_out_of_service(state, state.instance.node),
-        is_coordinator=until > now and not is_master and not settings.is_witness(state.instance.node),
+        is_coordinator=until > now and not (is_master or is_witness or is_stopping_without_quorum),
     )
 
 
@@ -164,7 +167,7 @@ def is_out_of_service(state: State, node: NodeId) -> bool:
 def majority_since(state: State, nodes: dict[NodeId, NodeFact], now: int) -> int:
     """Return since when this node has known the daemons of a majority that it hears; `now` if it hears none.
 
-    This notices a reboot that was too quick to count as an outage (`eligibility.track_quorum`).
+    This notices a reboot that was too quick to count as an outage (`quorum.track_quorum`).
     """
     heard = [(state.peers[node].since, node) for node, fact in nodes.items() if fact.heard]
     weight = 0
@@ -243,6 +246,7 @@ def differs(before: State, after: State) -> bool:
         or before.role_change.demoting is not after.role_change.demoting
         or before.environment.role is not after.environment.role
         or before.environment.members != after.environment.members
+        or before.environment.quorum_lost_at != after.environment.quorum_lost_at
         or before.files.settings is not after.files.settings
         or before.disk.wanted.decided.suspended != after.disk.wanted.decided.suspended
         or before.disk.wanted.vote != after.disk.wanted.vote

@@ -81,10 +81,14 @@ class Corosync:
         votes = dict(self.cluster.voters(node))
         group: list[NodeId] = [node]
         for other in self.alive():
-            if other != node and all(self.linked(other, one) for one in group):
+            if other != node and all(self.linked_in_ring(other, member) for member in group):
                 group.append(other)
         present = sum(votes.get(one, 0) for one in group)
         return View(frozenset(group), quorate=present * 2 > sum(votes.values()))
+
+    def linked_in_ring(self, one: NodeId, other: NodeId) -> bool:
+        """Return whether the two nodes can be in one membership."""
+        return self.linked(one, other)
 
     def linked(self, one: NodeId, other: NodeId) -> bool:
         """Return whether two nodes reach each other, and the file of each lists the other one."""

@@ -95,10 +95,47 @@ def test_all_daemons_are_killed_at_once(cluster: Cluster) -> None:
 
 def test_corosync_is_killed_on_the_master(cluster: Cluster) -> None:
     master = cluster.settle()
+    leases = cluster.leases()
+    service = cluster.main_pid(master, "vmmgr")
     kill_and_wait(cluster, master, "corosync")
     cluster.lab.wait("formed")
+    assert cluster.settle() == master
+    cluster.finish(silence_ms=RESTART_MS, answered=(master,))
+    assert (cluster.leases(), cluster.main_pid(master, "vmmgr")) == (leases, service)
+
+
+def test_corosync_is_restarted_on_a_paused_master(cluster: Cluster) -> None:
+    master = cluster.settle()
+    leases = cluster.leases()
+    service = cluster.main_pid(master, "vmmgr")
+    cluster.lab.run(master, "coroctl", "pause", "--yes")
+    cluster.lab.run(master, "systemctl", "restart", "corosync", timeout_s=60)
+    cluster.checker.prove(f"corosync was restarted on {master}")
+    cluster.lab.wait("formed")
+    assert tells(cluster, master, "paused")
+    cluster.lab.run(master, "coroctl", "pause", "--end", "--yes")
+    assert cluster.settle() == master
+    cluster.finish(silence_ms=RESTART_MS, answered=(master,))
+    assert (cluster.leases(), cluster.main_pid(master, "vmmgr")) == (leases, service)
+
+
+def test_corosync_is_restarted_everywhere_and_last_on_the_master(cluster: Cluster) -> None:
+    """The master loses quorum while it still reaches the other daemons, so it does not kill its service."""
+    master = cluster.settle()
+    lab = cluster.lab
+    begun = lab.run(master, "date", "+@%s.%6N").strip()
+    for name in set(lab.names) - {master}:
+        lab.run(name, "systemctl", "stop", "corosync", timeout_s=60)
+    cluster.wait_role(master, "suspended")
+    cluster.checker.prove(f"{master} has lost quorum")
+    for name in lab.names:
+        lab.run(name, "systemctl", "restart", "--no-block", "corosync")
+    lab.wait("formed")
     cluster.settle()
     cluster.finish()
+    journal = lab.run(master, "journalctl", "--unit", "vmmgr", "--since", begun, "--output", "cat")
+    assert "Stopped" in journal
+    assert "KILL" not in journal
 
 
 def test_corosync_is_killed_on_a_slave(cluster: Cluster) -> None:
