@@ -282,6 +282,17 @@ def test_without_corosync_nobody_is_said_to_be_joined() -> None:
     assert answer["corosync"]["lost_ms"] == 700
 
 
+def test_a_node_whose_corosync_restarts_is_not_said_to_have_just_started() -> None:
+    node = Watched()
+    for _ in range(20):
+        node.feed(Tick(), SECOND // 4)
+        node.hear(TWO, advertised(reason=Reason.HOLDOFF))
+    node.feed(CorosyncGone())
+    reasons_shown = {node.row(each)["reason"] for each in (ME, TWO)}
+    assert reasons_shown == {"corosync is stopped, or has not rejoined the cluster yet"}
+    assert node.row(ME)["role"] == "slave"
+
+
 def test_left_and_absent() -> None:
     node = Watched()
     node.feed(Membership(frozenset({ME, TWO}), quorate=True))

@@ -4,9 +4,8 @@
 - A peer has a role only while both nodes hear each other (L4), so what is reported of it is at most one lease old. It
   is master if it holds the lease and serves. It is suspended if the loaded file marks it so; if it reports that an
   operator suspended it, or that it is not quorate; or if it has not heard a majority for P + 5 s (its own rule, counted
-  from its first report of this). If an operator suspended it and it still holds the lease, as coordinator, it counts as
-  suspended only once its service must have stopped. Otherwise it is a slave. The role of a node that is not heard is
-  unknown.
+  from its first report of this). If it still holds the lease, it counts as suspended only once its service must have
+  stopped. Otherwise it is a slave. The role of a node that is not heard is unknown.
 
 All functions are pure. They take a StepContext after `peers.find_heard`.
 """
@@ -16,7 +15,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.status.recent_history import RecentHistory, serves
-from coroctl.decision.lease.quorum import SILENCE_US
+from coroctl.decision.lease.quorum import SILENCE_US, is_in_grace
 from coroctl.decision.lease_types import AdvertisedState, LeaseId, LeaseState, Reason
 from coroctl.model import Cause, NodeId, Role
 
@@ -80,6 +79,13 @@ def _is_suspended(ctx: StepContext, past: RecentHistory, node: NodeId, advertise
     return advertised.reason is Reason.HEARS_TOO_FEW and said_us >= settings.promise_us + SILENCE_US
 
 
+def _awaits_corosync(ctx: StepContext, node: NodeId) -> bool:
+    """Return True if a node's hold-off is the grace of L18, for which heartbeats have no reason of their own."""
+    if node == ctx.instance.node:
+        return is_in_grace(ctx.environment)
+    return ctx.now >= ctx.peers[node].since + ctx.files.settings.holdoff_us
+
+
 def why_not_master(ctx: StepContext, past: RecentHistory, node: NodeId, holder: Holder | None) -> Cause | None:
     """Return a code of catalogue/reasons.py with its fields, for this node or a heard one; None for the master."""
     own = node == ctx.instance.node
@@ -92,6 +98,8 @@ def why_not_master(ctx: StepContext, past: RecentHistory, node: NodeId, holder: 
         return Cause("witness")
     if reason is Reason.SUSPENDED and node in ctx.decided.fenced:
         return Cause("storage-fenced")
+    if reason is Reason.HOLDOFF and _awaits_corosync(ctx, node):
+        return Cause("corosync-away")
     if reason is not None:
         return Cause(reason.value)
     if holder is None:

@@ -81,6 +81,7 @@ _DETAILS: Final = {
     "backoff": "lost an election",
     "handed-over": "just handed over",
     "not-quorate": "no quorum",
+    "corosync-away": "corosync not joined",
     "hears-too-few": "too few heartbeats",
     "uplink": "interface is down",
     "ping": "ping_target fails",
