@@ -95,6 +95,7 @@ class LogEvent(Enum):
     SLAVE = "slave"
     SUSPENDED = "suspended"
     HAND_OVER = "hand-over"
+    TAKEN_BACK = "taken-back"
     CONFIGURATION = "configuration"
     PROPOSED = "proposed"
     STAGED = "staged"

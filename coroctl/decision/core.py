@@ -153,6 +153,10 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             holder.unguard(ctx)
         case events.MountBusy():
             cleanup.serves_no_more(ctx)
+        case events.DiskStillUsable():
+            peers.find_heard(ctx)
+            eligibility.judge(ctx)
+            election.take_back(ctx)
         case events.Done(number, what):
             promotion.done(ctx, number, what)
         case events.Failed(number, what, why):

@@ -372,6 +372,24 @@ def hand_over(ctx: StepContext, node: NodeId) -> None:
     promotion.demote(ctx, release=True)
 
 
+def take_back(ctx: StepContext) -> None:
+    """Abandon a demotion that is stuck on a busy disk, and serve again, if this node is the best once more (U2)."""
+    role_change = ctx.role_change
+    # Once the stop is over, the release may be on its way to other nodes.
+    is_stuck = role_change.demoting and role_change.steps[:1] in ((Step.STOP_SERVICE,), (Step.KILL_SERVICE,))
+    if not is_stuck or not holder.holds(ctx):
+        return
+    needs_new_lease = role_change.release and ctx.claim.handed_to == NOBODY
+    # Such a node would only begin the same demotion again.
+    if needs_new_lease or ctx.instance.stopping or ctx.last_resort.reason is not None:
+        return
+    survey = survey_peers(ctx)
+    if survey.eligibility is Eligibility.MASTER and survey.best == ctx.instance.node and not role_change.cleaning:
+        log(ctx, LogEvent.TAKEN_BACK)
+        ctx.claim = ctx.claim._replace(handed_to=NOBODY, clean=False, forced=NOBODY)
+        promotion.promote_again(ctx)
+
+
 # Releasing node
 
 

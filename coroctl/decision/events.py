@@ -199,6 +199,10 @@ class MountBusy(NamedTuple):
     """The service is being stopped, and one of its mounts cannot be unmounted. The daemon goes on trying."""
 
 
+class DiskStillUsable(NamedTuple):
+    """A shared disk stays mounted although the service has stopped. At this moment it works, and no umount runs."""
+
+
 class Done(NamedTuple):
     number: int
     step: Step
@@ -324,6 +328,7 @@ Event = (
     | DeadManRefused
     | Killed
     | MountBusy
+    | DiskStillUsable
     | Done
     | Failed
     | Late

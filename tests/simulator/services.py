@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Step
-from coroctl.decision.events import Failed, FileFailed, Killed, StoreFailed
+from coroctl.decision.events import DiskStillUsable, Done, Failed, FileFailed, Killed, StoreFailed
 from coroctl.decision.lease_types import PersistentState
 from coroctl.sim.clock import MS
 from coroctl.sim.world import services
@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 GUARD_US = 100 * MS
 RESTART_US = 200 * MS
 CONFIRMATION_US = 500 * MS
+EVICTION_US = 10_000 * MS
+UNMOUNT_AGAIN_US = 1000 * MS
 
 
 class Disk(services.Disk):
@@ -67,9 +69,14 @@ class Services(services.Services):
         self.mounted = False
         self.busy_until = 0
         """Until then the units' clean-up hangs after a kill, and the shared disk stays mounted."""
+        self.stuck_steps: set[tuple[int, int]] = set()
+        """The incarnation and number of each stop or kill that waits for the disk. A start abandons them (U2)."""
+        self.abandoned_steps: set[tuple[int, int]] = set()
 
     def begin(self, action: RunStep) -> None:
         sim_node = self.sim_node
+        if action.step is Step.START_SERVICE:
+            self.abandoned_steps |= self.stuck_steps
         if action.step in (Step.ADD_ADDRESS, Step.START_SERVICE) and sim_node.state is not None:
             sim_node.cluster.checker.acts(sim_node, sim_node.state, action.step.value)
             if sim_node.cluster.power.switch is not None:
@@ -81,7 +88,9 @@ class Services(services.Services):
 
     def end(self, incarnation: int, action: RunStep, attempt: int) -> None:
         timeline = self.sim_node.cluster.timeline
-        if action.step is Step.KILL_SERVICE and timeline.now < self.systemd_hangs_until:
+        if (incarnation, action.number) in self.abandoned_steps:
+            self.sim_node.deliver_to(incarnation, Done(action.number, action.step))
+        elif action.step is Step.KILL_SERVICE and timeline.now < self.systemd_hangs_until:
             # A kill needs no systemd, but its confirmation does.
             failed = Failed(action.number, action.step, "not confirmed")
             timeline.after(CONFIRMATION_US, self.sim_node.deliver_to, incarnation, failed)
@@ -92,12 +101,23 @@ class Services(services.Services):
         elif self.mounted and timeline.now < self.busy_until:
             if action.step is Step.KILL_SERVICE:
                 self.sim_node.deliver_to(incarnation, Killed())
+            else:
+                self.kill_service()
+            self.stuck_steps.add((incarnation, action.number))
+            timeline.after(EVICTION_US, self.report_stuck_disk, incarnation, action)
             timeline.at(self.busy_until, self.end, incarnation, action, attempt)
         else:
             if incarnation == self.sim_node.incarnation and self.mounted:
                 self.mounted = False
                 self.sim_node.note("the disk is unmounted")
             super().end(incarnation, action, attempt)
+
+    def report_stuck_disk(self, incarnation: int, action: RunStep) -> None:
+        """Tell the core after each failed unmount that the service could start again."""
+        timeline = self.sim_node.cluster.timeline
+        if self.mounted and timeline.now < self.busy_until and (incarnation, action.number) not in self.abandoned_steps:
+            self.sim_node.deliver_to(incarnation, DiskStillUsable())
+            timeline.after(UNMOUNT_AGAIN_US, self.report_stuck_disk, incarnation, action)
 
     def apply(self, action: RunStep) -> None:
         if action.step is Step.KILL_SERVICE and action.step not in self.broken:

@@ -36,6 +36,7 @@ TRANSITIONS = frozenset(
         LogEvent.SLAVE,
         LogEvent.SUSPENDED,
         LogEvent.HAND_OVER,
+        LogEvent.TAKEN_BACK,
     }
 )
 """The events that belong to a change of this node's role."""

@@ -70,6 +70,14 @@ def promote(ctx: StepContext) -> None:
         )
 
 
+def promote_again(ctx: StepContext) -> None:
+    """Replace the demotion by a promotion. What an earlier file has left on this node must still be removed later."""
+    former = ctx.role_change
+    promote(ctx)
+    ctx.role_change = ctx.role_change._replace(had_service=former.had_service, had_address=former.had_address)
+    over(ctx, Alarm.NOT_ENDED)
+
+
 def demote(ctx: StepContext, *, release: bool) -> None:
     """Begin the planned demotion. At its end the lease is given up if `release`, else kept as coordinator."""
     role_change = ctx.role_change
@@ -171,7 +179,7 @@ def failed(ctx: StepContext, number: int, step: Step, why: str) -> None:
     if step is Step.STOP_SERVICE:
         kill_instead(ctx)
     elif role_change.demoting:
-        ctx.role_change = role_change._replace(number=0)  # It is repeated: a demotion cannot be turned back.
+        ctx.role_change = role_change._replace(number=0)  # It is repeated: only U2 turns a demotion back.
     elif step in (Step.START_SERVICE, Step.CHECK_PORTS, Step.KILL_SERVICE):
         restart_service(ctx, why)
     elif step is Step.ADD_ADDRESS:

@@ -273,6 +273,19 @@ def busy_mount(run: Director) -> None:
         run.random.choice((edit, change_nodes))(run)
 
 
+def take_back(run: Director) -> None:
+    """Let a switchover get stuck on a busy disk, and give the role back. The disk may come free just then (U2)."""
+    master = run.master
+    run.do(Kind.MOUNT_BUSY, master, run.seconds(11, 17))
+    run.do(Kind.ASK, master, 0, "SUSPEND", master)
+    run.wait(run.seconds(9, 13))
+    run.do(Kind.ASK, master, 0, "RESUME", master)
+    run.wait(run.seconds(0, 2))
+    if run.chance(0.5):
+        hit(run, master)
+    run.wait(run.outage())
+
+
 def interrupted_fence(run: Director) -> None:
     """Cut a host off until its agent is called. Then it returns, or the caller fails."""
     node, calls = run.random.choice((run.master, run.standby())), run.cluster.power.calls
@@ -457,6 +470,7 @@ STORIES: tuple[tuple[Story, float, Callable[[Director], bool]], ...] = (
     (slow_disks, 1, always),
     (upgrade, 5, has_older_nodes),
     (busy_mount, 3, has_disk),
+    (take_back, 2, has_disk),
     (interrupted_fence, 3, calls_agents),
     (troubled_copy, 6, has_database),
     (standby_without_comparison, 0.5, lambda run: has_database(run) and not has_older_nodes(run)),
