@@ -170,7 +170,7 @@ def parser_of(name: str, *, with_target: bool) -> Parser:
 
 def _run_command(name: str, words: list[str], where: list[str]) -> int:
     """Run a command. `where` has the options that choose its cluster."""
-    from coroctl.cli import target
+    from coroctl.cli import target, working_directory
     from coroctl.cli.parser import Parser
 
     module = module_of(name)
@@ -188,6 +188,7 @@ def _run_command(name: str, words: list[str], where: list[str]) -> int:
         args.target = target.chosen(of_target.parse_args(where), [name, *words])
     except CoroctlError as error:
         of_command.exit(of_command.wrong_call, f"coroctl: {error}\n")
+    working_directory.leave_service_mount(name, args)
     try:
         code: int = module.run(args)
     finally:
