@@ -115,6 +115,7 @@ class ListenerConf(NamedTuple):
     lost_nodes: str | None = None
     accepted_differences: str | None = None
     highest_nodeid: int = 0
+    busy_disk: str = "kill"
 
 
 class Cluster(NamedTuple):

@@ -286,6 +286,7 @@ SECTIONS: dict[str, dict[str, Key]] = {
         "service_check_timeout_ms": _number(100, 60_000, None, "ms").when(Applies.WITH_SERVICE),
         "service_check_fall": _number(1, 100, None).when(Applies.WITH_SERVICE),
         "service_probe": _switch("on").when(Applies.AT_ONCE),
+        "busy_disk": _choice("kill", "wait").when(Applies.AT_ONCE),
         "accepted_differences": Key(Type.TEXT).when(Applies.AT_ONCE),
         "start_order": _choice("ip-first", "service-first").when(Applies.NEXT_MASTER),
         "standby_service": Key(Type.UNIT).when(Applies.AT_ONCE),

@@ -35,6 +35,7 @@ from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master import Master
 from coroctl.daemon.netlink.kernel_threads import NFTABLES
 from coroctl.daemon.node_config import master_config_in
+from coroctl.daemon.node_info import disk_use
 from coroctl.daemon.node_info.drills import Drills
 from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.node_info.setting_trials import SettingTrials
@@ -198,6 +199,7 @@ class Daemon:
                 self._setting_trials.everywhere,
                 self.files.offer,
                 lambda master, request: pause_requests.submit(self, master, request),
+                lambda master: disk_use.ask(self, master),
             )
         )
         self._single_copy = AutomaticSingleCopy(
@@ -539,6 +541,8 @@ class Daemon:
                 return await self._setting_trials.answer(question.setting)
             case About.PAUSE if question.pause:
                 return pause_requests.answer(self, question.pause)
+            case About.DISK_USERS:
+                return (await disk_use.look_up(self.master))._asdict()
             case About.TRAITS:
                 return dict(plain(self.comparison.profile))
             case About.SERVICE:

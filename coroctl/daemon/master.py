@@ -20,7 +20,7 @@ from coroctl.daemon.state.run_record import RunRecord
 from coroctl.daemon.state.runtime_file import NO_FACTS, GuardFacts, RunFile, RunFileError, read_facts
 from coroctl.daemon.vip.group import AddressGroup
 from coroctl.daemon.vip.live_change import LiveChange
-from coroctl.decision.events import MountBusy, SharedDisk
+from coroctl.decision.events import DiskStillUsable, MountBusy, SharedDisk
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -272,6 +272,15 @@ class Master:
     def stuck(self, why: str) -> None:
         self._note("manager", text=why)
         self._post_event(MountBusy())
+
+    def disk_still_usable(self) -> None:
+        self._post_event(DiskStillUsable())
+
+    def may_end_disk_users(self) -> bool:
+        return self.resources.config.listener.busy_disk == "kill"
+
+    def note(self, name: str, **details: str) -> None:
+        self._note(name, **details)
 
     # The dead-man. The kernel thread makes its calls in the order in which they were requested (kernel_threads.py).
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from coroctl.daemon.control.change_requests import ChangeRequests, DaemonParts
 from coroctl.daemon.control.server import Sockets
 from coroctl.daemon.event_log.event_log import EventLog
-from coroctl.daemon.preflight.inputs import Draft, Fit, Known, Lookup, Prediction, SettingTrial
+from coroctl.daemon.preflight.inputs import DiskUse, Draft, Fit, Known, Lookup, Prediction, SettingTrial
 from coroctl.daemon.status.facts import DaemonFacts, Votes
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status
@@ -80,6 +80,7 @@ class Served:
         self.event_log = event_log
         self.recent_history = RecentHistory()
         self.fit = Fit("")
+        self.disk_use = DiskUse()
         self.trials = tuple(map(SettingTrial, cluster.sim_nodes))
         self.warnings: tuple[Trouble, ...] = ()
         self.told: dict[str, Any] = {}
@@ -105,6 +106,7 @@ class Served:
                 self._try_setting,
                 self.offers.append,
                 self._pause,
+                self._disk_use,
                 self.clock,
             )
         )
@@ -211,6 +213,9 @@ class Served:
 
     async def _try_setting(self, _setting: str) -> tuple[SettingTrial, ...]:
         return self.trials
+
+    async def _disk_use(self, _node: NodeId) -> DiskUse:
+        return self.disk_use
 
     async def _fit(self, _node: NodeId) -> Fit:
         return self.fit

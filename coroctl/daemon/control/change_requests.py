@@ -16,7 +16,17 @@ from coroctl.daemon.clock import now_us
 from coroctl.daemon.control.protocol import Refused
 from coroctl.daemon.pause.rules import PauseRequest
 from coroctl.daemon.peers.change_author import ChangeAuthor
-from coroctl.daemon.preflight.inputs import NOT_ASKED, Draft, Fit, LookedUp, Lookup, Plan, Prediction, SettingTrial
+from coroctl.daemon.preflight.inputs import (
+    NOT_ASKED,
+    DiskUse,
+    Draft,
+    Fit,
+    LookedUp,
+    Lookup,
+    Plan,
+    Prediction,
+    SettingTrial,
+)
 from coroctl.daemon.preflight.observed import master_of, surveyed
 from coroctl.daemon.preflight.preflight import refusal, run_checks
 from coroctl.daemon.preflight.role_move import basis, may_move_role, question, role_move
@@ -70,6 +80,8 @@ class DaemonParts(NamedTuple):
     offer: Callable[[bytes], None]
     pause: Callable[[NodeId, PauseRequest], Awaitable[Answer]]
     """Takes the request to that master. Never raises."""
+    disk_use: Callable[[NodeId], Awaitable[DiskUse]]
+    """Asks a master who uses its shared disks, in bounded time. Never raises."""
     clock: Callable[[], int] = now_us
     """The clock that the core uses, in microseconds."""
 
@@ -166,15 +178,18 @@ class ChangeRequests:
             draft = await daemon.draft(edit._replace(request="asked"), wanted)
         is_tried = edit.verb in OF_SETTINGS and not draft.problem
         trials = await daemon.try_setting(draft.data or edit.text) if is_tried else ()
+        disk_use = None
         if may_move_role(edit):
-            fit, prediction = await self._foresee(edit, draft, until)
-        plan, looked_up = self._plan(edit, draft), LookedUp(draft, fit, vm, prediction, trials)
+            fit, disk_use, prediction = await self._foresee(edit, draft, until)
+        plan = self._plan(edit, draft)
+        looked_up = LookedUp(draft, fit, vm, prediction, trials, disk_use)
         return run_checks(self._state(), daemon.clock(), daemon.facts(), plan, seen, looked_up, daemon.vms.known())
 
-    async def _foresee(self, edit: Edit, draft: Draft, until: float) -> tuple[Fit, Prediction]:
-        """Return the state of the service on a node that gets the role, and a forecast that is valid on return."""
+    async def _foresee(self, edit: Edit, draft: Draft, until: float) -> tuple[Fit, DiskUse | None, Prediction]:
+        """Return what the nodes that gain and lose the role report, and a forecast that is valid on return."""
         daemon = self._daemon
         asking = asyncio.ensure_future(daemon.fit(edit.node)) if edit.verb in MAY_GIVE_ROLE else None
+        searching = asyncio.ensure_future(self._find_disk_use())
         try:
             for _ in range(ATTEMPTS):
                 ctx, plan = surveyed(self._state(), daemon.clock()), self._plan(edit, draft)
@@ -182,14 +197,25 @@ class ChangeRequests:
                 prediction = await daemon.predict(
                     question(ctx, plan), before, until - asyncio.get_running_loop().time()
                 )
-                takes = bool(prediction.why) or plan.gives_role(role_move(ctx, plan, prediction))
+                move = role_move(ctx, plan, prediction)
+                disk_use = await searching if move.loses is not None else None
+                takes = bool(prediction.why) or plan.gives_role(move)
                 fit = await asking if asking is not None and takes else NO_FIT
                 if prediction.failed or basis(surveyed(self._state(), daemon.clock())) == before:
-                    return fit, prediction
-            return fit, Prediction(why="the cluster keeps changing; try again", failed=True)
+                    return fit, disk_use, prediction
+            return fit, None, Prediction(why="the cluster keeps changing; try again", failed=True)
         finally:
+            searching.cancel()
             if asking is not None:
                 asking.cancel()
+
+    async def _find_disk_use(self) -> DiskUse | None:
+        """Ask the master while the forecast runs: a client does not wait long enough for one after the other."""
+        daemon = self._daemon
+        master = master_of(surveyed(self._state(), daemon.clock()))
+        if master is None or not daemon.facts().has_shared_disk(self._state()):
+            return None
+        return await daemon.disk_use(master)
 
     def _storable(self, edit: Edit) -> Edit:
         """Drop a suspension's reason while a node is of an earlier release, which would never remove it again."""

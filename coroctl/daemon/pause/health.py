@@ -16,11 +16,13 @@ PORTS_S = 1.0
 
 
 async def problem_of(resources: MasterResources) -> str:
-    """Try the units, the ports and `service_check` once. Return the first failure, or an empty text."""
+    """Try the disks, the units, the ports and `service_check` once. Return the first failure, or an empty text."""
     config, _, service, watch = resources
     if service is None or watch is None:
         return ""
     timeout_s = (config.listener.service_check_timeout_ms or 0) / 1000
+    if failure := await service.find_disk_failure():
+        return failure
     with suppress(ServiceError):  # systemd is busy, and the service may be well
         members = await service.states()
         if down := failed(members):

@@ -94,6 +94,7 @@ class About(Enum):
     TRAITS = "traits"
     PAUSE = "pause"
     SERVICE = "service"
+    DISK_USERS = "disk-users"
 
 
 class NewKeys(NamedTuple):

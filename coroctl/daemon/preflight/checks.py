@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.preflight.inputs import Subject
 
 VIEW, IDLE = "view", "idle"
+SHARED_DISK = "shared-disk"
 NO_MASTER = "there is no master to make the change"
 VMS_SHOWN = 8
 _CHECKED = [reason for reason, _ in ADDRESS_CHECKS]
@@ -377,6 +378,26 @@ def _systemd(subject: Subject) -> Iterator[Check]:
     yield Check("systemd", Verdict.FAIL, text)
 
 
+def _shared_disk(subject: Subject) -> Iterator[Check]:
+    """Check that the master could unmount its shared disks, and name the processes that it would end for that (U1)."""
+    use = subject.looked_up.disk_use
+    if use is None or subject.forecast.loses is None:
+        return
+    name = subject.label(subject.forecast.loses)
+    if use.why:
+        yield Check(SHARED_DISK, Verdict.WARN, f"it is unknown which processes use the disk on {name}: {use.why}")
+    elif use.spared or (use.ended and use.waits):
+        users = "; ".join(filter(None, (use.spared, use.ended if use.waits else "")))
+        text = f"{name} could not unmount {use.mounts}, because it does not end these processes: {users}"
+        yield Check(SHARED_DISK, Verdict.FAIL, text)
+    elif use.ended:
+        yield Check(
+            SHARED_DISK, Verdict.WARN, f"these processes use {use.mounts} on {name}, and will be killed: {use.ended}"
+        )
+    else:
+        yield Check(SHARED_DISK, Verdict.PASS, f"no process outside the service uses the disk on {name}")
+
+
 def _successor(subject: Subject) -> Iterator[Check]:
     heir = subject.forecast.gains
     is_side_effect = subject.forecast.loses is not None and heir != subject.node
@@ -427,6 +448,7 @@ def set_up(subject: Subject) -> Iterator[Check]:
 
 
 SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _current, _file, _members, _check_disks, _own_files, _idle, view)
+ROLE_MOVE: tuple[Finder, ...] = (_systemd, _shared_disk, _successor)
 ROLE: tuple[Finder, ...] = (
     set_up,
     _reason,
@@ -438,14 +460,13 @@ ROLE: tuple[Finder, ...] = (
     replica_checks.lag,
     replica_checks.findings,
     _failback,
-    _systemd,
-    _successor,
+    *ROLE_MOVE,
     _quorum,
 )
 CHECKS: Mapping[ChangeKind, tuple[Finder, ...]] = {
     ChangeKind.NODE_ADD: (*SAFETY, _newcomer, replica_checks.synchronous_again, _quorum),
-    ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, replica_checks.copies, _systemd, _successor, _quorum),
-    ChangeKind.RESTORE: (*SAFETY, _keeps_maintenance, replica_checks.copies, _failback, _systemd, _successor, _quorum),
+    ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, replica_checks.copies, *ROLE_MOVE, _quorum),
+    ChangeKind.RESTORE: (*SAFETY, _keeps_maintenance, replica_checks.copies, _failback, *ROLE_MOVE, _quorum),
     ChangeKind.MARK: SAFETY,
     ChangeKind.ADOPT: (_source, _file, _idle, view),
 }

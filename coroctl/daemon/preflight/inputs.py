@@ -150,6 +150,19 @@ class Fit(NamedTuple):
     """Why the state of the unit is not known; empty if it is."""
 
 
+class DiskUse(NamedTuple):
+    """Which processes outside the service use the master's shared disks. Each text is empty if there are none."""
+
+    mounts: str = ""
+    ended: str = ""
+    """Those that `busy_disk: kill` ends."""
+    spared: str = ""
+    waits: bool = False
+    """Whether the master has `busy_disk: wait`."""
+    why: str = ""
+    """Why they are not known."""
+
+
 class LookedUp(NamedTuple):
     """What takes time to find out, so it is looked up before the checks. Each change needs only some of it."""
 
@@ -159,6 +172,8 @@ class LookedUp(NamedTuple):
     vm: Lookup
     prediction: Prediction = NOT_ASKED
     trials: tuple[SettingTrial, ...] = ()
+    disk_use: DiskUse | None = None
+    """None if the service has no shared disk, or no master loses its role."""
 
 
 class Subject(NamedTuple):

@@ -37,6 +37,7 @@ _CAUTIONS = {
     ("takeover_waits", "fence"): "if the fence device fails with its node, a failover waits for coroctl confirm-dead",
     ("takeover_waits", "off"): "a master whose hypervisor pauses it can answer beside the next one",
     ("service_probe", "off"): "a master that clients cannot reach is no longer noticed",
+    ("busy_disk", "wait"): "a process that uses the shared disk keeps the service down after a failure",
 }
 
 

@@ -7,7 +7,7 @@ the program's exit code, or null if it did not end by itself in time and was kil
 
 The variable `GRACE` says that the script has a unit of its own, and for how many seconds the program's children may
 outlive it. The line then has `left`, the names of those that did not end, if there are any. With the variable
-`SPARE`, the run ends with the program itself, and its children go on.
+`SPARE`, the run ends with the program itself, and its children go on. With `WHOLE`, `text` is all output.
 
 During an upgrade, the daemon of the former release calls this file until it has ended. It gives no FILE, and uses
 standard input and output.
@@ -25,6 +25,7 @@ import time
 TEXT_MAX = 2000
 GRACE = "COROLISTENER_GRACE_S"
 SPARE = "COROLISTENER_SPARE_CHILDREN"
+WHOLE = "COROLISTENER_WHOLE_OUTPUT"
 NAMES_MAX = 3
 _AGAIN_S = 0.01
 _READ_S = 0.2
@@ -136,7 +137,8 @@ def _read(path: str) -> str:
 
 
 def _report(code: int | None, text: str, *, begun: bool = True, left: list[str] | None = None) -> bytes:
-    report = {"code": code, "text": text.strip()[-TEXT_MAX:], "begun": begun}
+    text = text.strip()
+    report = {"code": code, "text": text if WHOLE in os.environ else text[-TEXT_MAX:], "begun": begun}
     return json.dumps({**report, "left": left} if left else report).encode() + b"\n"
 
 

@@ -28,6 +28,14 @@ class Mount(NamedTuple):
     """The directory of the file system that is mounted. Other subvolumes of a btrfs are not part of it."""
     where: str = ""
     options: tuple[str, ...] = ()
+    source: str = ""
+    """What is mounted, such as /dev/sdb1."""
+    mount_id: int = 0
+    """It is unique among the mounts of all namespaces."""
+    parent_id: int = 0
+
+    def is_part_of(self, disk: Mount) -> bool:
+        return self.device == disk.device and self.root.is_relative_to(disk.root)
 
 
 def source(what: str) -> Path:
@@ -45,18 +53,39 @@ def of_unit(unit: Unit) -> Mount | None:
         return mounted[-1]
     with suppress(OSError):
         if stat.S_ISBLK((found := source(unit.What).stat()).st_mode):
-            return Mount(f"{os.major(found.st_rdev)}:{os.minor(found.st_rdev)}", PurePosixPath("/"))
+            device = f"{os.major(found.st_rdev)}:{os.minor(found.st_rdev)}"
+            return Mount(device, PurePosixPath("/"), source=str(source(unit.What)))
     return None
 
 
 def still_mounted(disks: Collection[Mount]) -> str:
     """Return where a part of one of the disks is mounted, such as "at /srv/export"; nothing if none is."""
-    pids = sorted((path.name for path in _PROC.iterdir() if path.name.isdecimal()), key=int) if disks else ()
-    for pid in pids:
+    for pid in process_ids() if disks else ():
         for mount in _mounts(pid):
-            if any(mount.device == disk.device and mount.root.is_relative_to(disk.root) for disk in disks):
+            if any(map(mount.is_part_of, disks)):
                 return f"at {mount.where}" + ("" if pid == "1" else f" in the mount namespace of process {pid}")
     return ""
+
+
+def removed_with(disk: Mount, places: Collection[str]) -> set[int]:
+    """Return the IDs of the mounts, in all namespaces, that must go for the disk to be unmounted from these places.
+
+    These are its mounts at those places, and all mounts below them (U1).
+    """
+    found: set[int] = set()
+    for text in set(map(_table, process_ids())):
+        table = list(_parse(text))
+        level = {mount.mount_id for mount in table if mount.is_part_of(disk) and mount.where in places}
+        inside: set[int] = set()
+        while level:
+            inside |= level
+            level = {mount.mount_id for mount in table if mount.parent_id in level} - inside
+        found |= inside
+    return found
+
+
+def process_ids() -> list[str]:
+    return sorted((path.name for path in _PROC.iterdir() if path.name.isdecimal()), key=int)
 
 
 def options_at(path: Path) -> tuple[str, ...]:
@@ -76,11 +105,24 @@ def is_mount_point(path: Path) -> bool:
 
 
 def _mounts(pid: str) -> Iterator[Mount]:
+    return _parse(_table(pid))
+
+
+def _table(pid: str) -> str:
     try:
-        text = (_PROC / pid / "mountinfo").read_text(errors="replace")
+        return (_PROC / pid / "mountinfo").read_bytes().decode(errors="replace")
     except OSError:  # the process has ended
-        return
-    for line in text.splitlines():
-        device, root, where, own, *_, shared = line.split(" ")[2:]
-        where = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), where)
-        yield Mount(device, PurePosixPath(root), where, tuple(f"{own},{shared}".split(",")))
+        return ""
+
+
+def _parse(table: str) -> Iterator[Mount]:
+    for line in table.split("\n")[:-1]:  # A path may contain any other line break.
+        mount_id, parent_id, device, root, where, own, *_, what, shared = line.split(" ")
+        options = tuple(f"{own},{shared}".split(","))
+        yield Mount(
+            device, PurePosixPath(root), _unescape(where), options, _unescape(what), int(mount_id), int(parent_id)
+        )
+
+
+def _unescape(path: str) -> str:
+    return re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), path)

@@ -8,29 +8,35 @@ from __future__ import annotations
 
 import asyncio
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from coroctl.conf.cluster import unit_names
 from coroctl.daemon.clock import TooLate, expired
 from coroctl.daemon.service import drop_ins, guard, systemctl, unit_checks
+from coroctl.daemon.service.disk_probe import DiskProbe
+from coroctl.daemon.service.eviction import Eviction, EvictionOwner
 from coroctl.daemon.service.members import Member, Members, resolve
 from coroctl.daemon.service.settled_units import SettledUnits
 from coroctl.daemon.service.start_limit import start_limit
-from coroctl.daemon.service.stopper import KILL_AGAIN_S, Stopper, is_mount, processes
+from coroctl.daemon.service.stopper import KILL_AGAIN_S, Stopper, is_mount, is_unmounting, processes
 from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError, Unit
 from coroctl.daemon.service.unit_checks import Fault, Problem
 from coroctl.daemon.worker_thread import on_thread
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+
+    from coroctl.daemon.service.disk_users import SharedMount
 
 _JOBS_AGAIN_S = 0.05
 _DIAGNOSIS_S = 0.5
+_PROBE_S = 2.0
+"""Seconds for which a start or a stop waits for the probe of the disks."""
 
 
-class Owner(Protocol):
+class Owner(EvictionOwner, Protocol):
     """What the set needs of the node's master."""
 
     def permit(self, *, may_start: bool) -> None:
@@ -47,6 +53,9 @@ class Owner(Protocol):
 
     def stuck(self, why: str) -> None:
         """Take note that a mount does not end."""
+
+    def disk_still_usable(self) -> None:
+        """Take note that a shared disk is stuck, but works, and that no umount runs at this moment."""
 
 
 class Limits(NamedTuple):
@@ -72,6 +81,10 @@ class ServiceSet:
         self._preparing = asyncio.Lock()
         self._unheeded: list[Unit] = []
         self._stopper = Stopper(owner.stuck)
+        self._eviction = Eviction(owner)
+        self._disk_probe = DiskProbe()
+        self._had_disk = shared_disk
+        """Whether a previous run of the daemon may have mounted a shared disk."""
         self._settled = SettledUnits()
         self._needs_reload = False
         self._may_run = False
@@ -80,6 +93,7 @@ class ServiceSet:
         """The number of systemctl processes that wait for a start, or have not requested it yet."""
         self._ends = 0
         """How often `stop` or `kill` was called. They win over a start that was requested before."""
+        self._ends_under_way = 0
         self._permits = 0
         self._permits_at_last_end: int | None = None
         """The value of `_permits` when systemd last confirmed the end of all units; None if it never has."""
@@ -92,6 +106,15 @@ class ServiceSet:
     @property
     def shared_disk(self) -> bool:
         return any(disk for name, disk in self._units.items() if is_mount(name))
+
+    @property
+    def disks(self) -> list[SharedMount]:
+        """The shared disks that may be mounted."""
+        return list(self._stopper.disks.values())
+
+    async def find_disk_failure(self, timeout_s: float | None = _PROBE_S) -> str | None:
+        """Return which shared disk has failed (U3), "" if none has, and None if that is not known."""
+        return await self._disk_probe.find_failure(self.disks, timeout_s)
 
     @property
     def is_stale(self) -> bool:
@@ -123,7 +146,7 @@ class ServiceSet:
         async with self._preparing:
             runs = self._stopper.stuck or any(not member.unit.ended for member in self.found.members)
             if self._permits == (self._permits_at_last_end or 0) and (runs or self._permits_at_last_end is None):
-                await self._wind_down(self._permits, timeout_s)
+                await self._wind_down(self._permits, timeout_s, is_awaited=False)
 
     def adopt(self, unit: str) -> None:
         """End this unit with the members, although it is none: a member's program has started it."""
@@ -186,8 +209,11 @@ class ServiceSet:
         ends = self._ends
         try:
             async with start_limit(lambda: self.found.names, timeout_s):
+                await self._abandon_unmount(ends)
                 await self._clear_the_way()
-                self._expected, self._stopper.stuck = set(self.found.names), {}
+                self._expected = set(self.found.names)
+                self._stopper.forget_failures()
+                self._eviction.forget()
                 for name in self.found.listed:
                     if expired(before) or (self.shared_disk and not self._owner.may_mount()):
                         raise TooLate(
@@ -213,6 +239,7 @@ class ServiceSet:
         question = self._settled.ask()
         members = await _with_states(self.found.members)
         self._settled.answered(question, (member.unit for member in members))
+        await self._stopper.note(members)
         return self._should_run(members)
 
     def _should_run(self, members: Iterable[Member]) -> list[Member]:
@@ -225,12 +252,23 @@ class ServiceSet:
             return next((one.name for one in members if one.unit.ActiveState == "activating"), self.name)
         return self.name
 
+    async def _abandon_unmount(self, ends: int) -> None:
+        """End a stop that is stuck on a shared disk, and wait for its last umount (U2)."""
+        # A stop that was requested after this start must not be ended: the release would follow it.
+        if not self._has_stuck_disk or ends != self._ends:
+            return
+        self._permits += 1
+        while self._ends_under_way or await self._is_unmounting():
+            await asyncio.sleep(_JOBS_AGAIN_S)
+
     async def _clear_the_way(self) -> None:
         """Make sure that no member can start without the lease, and reset the start limit that many kills lead to."""
         if self.is_stale or self.problems() or self._preparing.locked():
             await self.hold_back()
         if self.found.refusal or self._unheeded:
             raise ServiceError(self.found.refusal or drop_ins.unheeded(self._unheeded[0]))
+        if self._permits != self._permits_at_last_end and (failure := await self.find_disk_failure()):  # U4
+            raise ServiceError(failure)
         await systemctl.run("reset-failed", "--", *self.found.names, timeout_s=ANSWER_S)
 
     def _permit(self) -> None:
@@ -255,7 +293,8 @@ class ServiceSet:
     async def stop(self, timeout_s: float) -> None:
         """Stop the units in reverse order, with their own clean-up. Raises ServiceError if that takes longer."""
         if self._begin_end():
-            await self._wind_down(self._permits, timeout_s)
+            with self._ending():
+                await self._wind_down(self._permits, timeout_s)
 
     async def kill(self, limits: Limits, killed: Callable[[], None], *, unmount: bool = True) -> None:
         """Send SIGKILL to all processes, and call `killed` when none is left and no start is under way.
@@ -263,8 +302,19 @@ class ServiceSet:
         Then stop the units in reverse order. Clean-up commands that exceed their limit are killed, too. Raises
         ServiceError if processes are left, systemd does not confirm the end, or a shared disk stays mounted.
         """
-        if not self._begin_end():
-            return
+        if self._begin_end():
+            with self._ending():
+                await self._kill(limits, killed, unmount=unmount)
+
+    @contextmanager
+    def _ending(self) -> Iterator[None]:
+        self._ends_under_way += 1
+        try:
+            yield
+        finally:
+            self._ends_under_way -= 1
+
+    async def _kill(self, limits: Limits, killed: Callable[[], None], *, unmount: bool) -> None:
         permits = self._permits
         if self._may_run:  # Otherwise they have been killed before, and their clean-up may be running.
             self._may_run = False
@@ -297,16 +347,29 @@ class ServiceSet:
         self._ends += 1
         return self._permits != self._permits_at_last_end or bool(processes(self.units))
 
-    async def _wind_down(self, permits: int, timeout_s: float, *, unmount: bool = True, force: bool = False) -> None:
-        """Stop the units, unless `_permits` has gone beyond `permits`: then they belong to a later start."""
+    async def _wind_down(
+        self, permits: int, timeout_s: float, *, unmount: bool = True, force: bool = False, is_awaited: bool = True
+    ) -> None:
+        """Stop the units, unless `_permits` has gone beyond `permits`: then they belong to a later start.
+
+        `is_awaited`: the core has asked for this, so a successor may be waiting for the shared disks.
+        """
+        # A node that has never been master has no successor, and nobody's process is worth its unmount (U1).
+        eviction = self._eviction if is_awaited and (permits or self._had_disk) else None
+
+        def is_wanted() -> bool:
+            return permits == self._permits
+
         try:
             async with asyncio.timeout(timeout_s):
                 await self.find_members()
                 while True:
                     starts = self._starts  # A start that has not reached systemd yet could cancel a stop.
                     units = self._units if unmount else self._after_the_mounts()
-                    if await self._stopper.stop(units, lambda: permits == self._permits, force=force) and not starts:
+                    if await self._stopper.stop(units, is_wanted, force=force, eviction=eviction) and not starts:
                         break
+                    if eviction is not None and await self._is_stuck_but_usable() and is_wanted():
+                        self._owner.disk_still_usable()
                     await asyncio.sleep(KILL_AGAIN_S)
         except TimeoutError:
             raise self._not_ended(timeout_s) from None
@@ -314,7 +377,19 @@ class ServiceSet:
             self._permits_at_last_end, self._may_run = permits, False
             self._settled.ended()
             self._set_units({member.name: member.shared_disk for member in self.found.members})
-            self._stopper.stuck = {name: text for name, text in self._stopper.stuck.items() if name in self._units}
+            self._stopper.keep_only(self._units)
+            self._eviction.forget()
+
+    async def _is_stuck_but_usable(self) -> bool:
+        """Return True if the service could start again on a shared disk that stays mounted (U2)."""
+        return self._has_stuck_disk and not await self._is_unmounting() and await self.find_disk_failure() == ""
+
+    @property
+    def _has_stuck_disk(self) -> bool:
+        return not self._stopper.disks.keys().isdisjoint(self._stopper.stuck)
+
+    async def _is_unmounting(self) -> bool:
+        return any([await is_unmounting(name) for name in self._stopper.disks])
 
     def _after_the_mounts(self) -> dict[str, bool]:
         """Return the units after the last mount. Those before it, such as its fsck, must not run under a mount."""

@@ -185,7 +185,7 @@ class ServiceWatch:
     def watch(self, *, on: bool) -> None:
         """Start or stop watching; repeated calls do no harm."""
         if on and not self._tasks:
-            checks = () if self._is_paused else (self._units(), self._checks(), self._addresses())
+            checks = () if self._is_paused else (self._units(), self._checks(), self._addresses(), self._disks())
             # Even in a pause, the guard must learn of a unit that a member has started.
             self._tasks = tuple(map(asyncio.create_task, (*checks, self._listeners())))
         elif not on and self._tasks:
@@ -226,6 +226,13 @@ class ServiceWatch:
             elif awaited is not None and awaited.name in members.missing and (why := self._overdue()):
                 await self._report(why, hung=awaited.phase is Phase.STOPPING)
             await members.until_changed()
+
+    async def _disks(self) -> None:
+        """Probe the shared disks (U3). A file server keeps its port open when its disk has failed."""
+        while True:
+            await asyncio.sleep(EVERY_S)
+            if why := await self._service.find_disk_failure(timeout_s=None):
+                await self._report(why)
 
     def _overdue(self) -> str:
         return self._members.restarts.overdue(time.monotonic(), self._config.listener)

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.service import guard, mounts, systemctl
+from coroctl.daemon.service.disk_users import SharedMount
 from coroctl.daemon.worker_thread import on_thread
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Collection, Iterable, Mapping
 
+    from coroctl.daemon.service.eviction import Eviction
     from coroctl.daemon.service.members import Member
     from coroctl.daemon.service.systemctl import Unit
 
@@ -19,6 +22,8 @@ KILL_AGAIN_S = 0.01
 _STOP_AGAIN_S = 0.5
 _UNMOUNTS = 3
 """Attempts to unmount a file system that is no shared disk. After them it stays, with a warning."""
+EVICTION_S = 10.0
+"""Seconds for which a master tries to free a shared disk before it reports that the disk is stuck."""
 
 
 class Stopper:
@@ -26,31 +31,54 @@ class Stopper:
         """`report` gets each new text of `stuck`."""
         self._report = report
         self._disks: dict[str, mounts.Mount] = {}
+        self._places: dict[str, str] = {}
+        """The mount point of each mount unit."""
+        self._busy_since: dict[str, float] = {}
         self.stuck: dict[str, str] = {}
         """What keeps a mount from ending, by its unit."""
+
+    @property
+    def disks(self) -> dict[str, SharedMount]:
+        """The shared disks that may be mounted, by their units."""
+        places = tuple(self._places.values())
+        return {name: SharedMount(self._places[name], disk, places) for name, disk in self._disks.items()}
+
+    def forget_failures(self) -> None:
+        self.stuck = {}
+        self._busy_since = {}
+
+    def keep_only(self, units: Collection[str]) -> None:
+        """Forget the units that are no longer part of the service."""
+        self.stuck = {name: text for name, text in self.stuck.items() if name in units}
+        self._disks = {name: disk for name, disk in self._disks.items() if name in units}
+        self._places = {name: place for name, place in self._places.items() if name in units}
 
     async def note(self, members: Iterable[Member]) -> None:
         """Remember the members' shared disks. Some can be recognized only while they are mounted."""
         for member in members:
+            if is_mount(member.name):
+                self._places[member.name] = member.unit.Where
             is_news = member.shared_disk and (member.unit.running or member.name not in self._disks)
             if is_news and (disk := await on_thread("mounts", partial(mounts.of_unit, member.unit))):
                 self._disks[member.name] = disk
 
-    async def stop(self, units: Mapping[str, bool], wanted: Callable[[], bool], *, force: bool) -> bool:
+    async def stop(
+        self, units: Mapping[str, bool], wanted: Callable[[], bool], *, force: bool, eviction: Eviction | None = None
+    ) -> bool:
         """Stop what still runs of `units`, in reverse order. Return True if there was nothing left to wait for.
 
         `units` says of each whether it is a shared disk. Nothing is stopped once `wanted` returns False. With `force`,
-        the units' stop commands are killed.
+        the units' stop commands are killed. With `eviction`, a successor waits for the shared disks.
         """
         names, is_over = list(reversed(list(units))), True
         for name, unit in zip(names, await systemctl.show(names), strict=True):
             if not wanted():
                 return True
             if is_mount(name) and units[name]:
-                is_over &= await self._unmount_disk(name, unit)
-                if name in self.stuck:  # The units before it may provide the device.
+                if obstacle := await self._unmount_disk(name, unit):
+                    await self._handle_busy_disk(name, obstacle, wanted, eviction)
                     await asyncio.sleep(_STOP_AGAIN_S)
-                    return False
+                    return False  # The units before it may provide the device.
             elif is_mount(name):
                 await self._unmount(name, unit, force=force)
             elif not unit.ended or processes([name]):
@@ -58,21 +86,36 @@ class Stopper:
                 await _stop(name, unit, force=force)
         return is_over
 
-    async def _unmount_disk(self, name: str, unit: Unit) -> bool:
-        """Try once. Return True if nothing of the disk is mounted, and no umount(8) still flushes it."""
-        if not unit.ended:
+    async def _unmount_disk(self, name: str, unit: Unit) -> str:
+        """Try once. Return the obstacle, or "" if nothing of the disk is mounted, and no umount(8) still flushes it."""
+        if not unit.ended and name in self._busy_since:
+            # Mounts below it must be stopped, too. But a unit that needs the disk and is slow to stop has had its time.
+            await systemctl.run("stop", "--no-block", "--", name, timeout_s=None)
+            await systemctl.run("stop", "--job-mode=ignore-dependencies", "--", name, timeout_s=None)
+        elif not unit.ended:
             await _stop_job(name, (await systemctl.show([name]))[0])
         disks = [self._disks[name]] if name in self._disks else []
         if not (await systemctl.show([name]))[0].ended:
-            self._is_stuck(name, f"{name} cannot be unmounted")
-        elif guard.processes(name):
-            self._is_stuck(name, f"{name} is not unmounted: umount still waits for the disk")
-        elif place := await on_thread("mounts", lambda: mounts.still_mounted(disks)):
-            self._is_stuck(name, f"the disk of {name} is still mounted {place}")
-        else:
-            self.stuck.pop(name, None)
-            self._disks.pop(name, None)
-        return name not in self.stuck
+            return f"{name} cannot be unmounted"
+        if guard.processes(name):
+            return f"{name} is not unmounted: umount still waits for the disk"
+        if place := await on_thread("mounts", lambda: mounts.still_mounted(disks)):
+            return f"the disk of {name} is still mounted {place}"
+        self.stuck.pop(name, None)
+        self._busy_since.pop(name, None)
+        self._disks.pop(name, None)
+        return ""
+
+    async def _handle_busy_disk(
+        self, name: str, obstacle: str, wanted: Callable[[], bool], eviction: Eviction | None
+    ) -> None:
+        """End the disk's users (U1), and report the obstacle if that does not help."""
+        now = time.monotonic()
+        if eviction is None or now >= self._busy_since.setdefault(name, now) + EVICTION_S:
+            self._is_stuck(name, obstacle)
+        # While umount runs, the disk is slow rather than busy, and no signal would help.
+        if eviction is not None and (disk := self.disks.get(name)) and not await is_unmounting(name):
+            await eviction.end_users(disk, wanted)
 
     async def _unmount(self, name: str, unit: Unit, *, force: bool) -> None:
         """Unmount a file system that nothing waits for, if it is busy or its server is gone."""
@@ -98,6 +141,12 @@ class Stopper:
 
 def is_mount(name: str) -> bool:
     return name.endswith(".mount")
+
+
+async def is_unmounting(name: str) -> bool:
+    """Return True if umount may run for a mount unit. While it is mounted, its processes are those of FUSE."""
+    [unit] = await systemctl.show([name])
+    return bool(unit.Job) or (not unit.running and (not unit.ended or bool(guard.processes(name))))
 
 
 def processes(units: Iterable[str]) -> set[int]:

@@ -40,6 +40,7 @@ MEANINGS: Final = {
     "service_check_timeout_ms": "timeout of a service check",
     "service_check_fall": "failures in a row that count",
     "service_probe": "standbys probe the virtual IP",
+    "busy_disk": "users of a busy shared disk",
     "accepted_differences": "how standbys may differ",
     "start_order": "virtual IP or service first",
     "start_holdoff_ms": "wait after the daemon's start",

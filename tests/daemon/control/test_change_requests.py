@@ -14,7 +14,7 @@ from coroctl.control.change import ChangeClient, Step, in_plain_words
 from coroctl.control.operations import ActionError, OperationRequest
 from coroctl.control.role_outcome import PATIENT_S
 from coroctl.daemon.control.unix_sockets import Actor
-from coroctl.daemon.preflight.inputs import Fit
+from coroctl.daemon.preflight.inputs import DiskUse, Fit
 from coroctl.daemon.status.facts import NO_SYSTEMD
 from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.decision.config import requests
@@ -295,6 +295,32 @@ async def test_what_only_the_other_node_knows(tmp_path: Path) -> None:
         preflight = await looked(cluster, ONE, OperationRequest(ChangeKind.PROMOTE, TWO))
         assert verdicts(preflight)["manager"] is Verdict.WARN
         assert "manager" not in verdicts(await looked(cluster, ONE, OperationRequest(ChangeKind.PRIORITY, THREE, 5)))
+
+
+@pytest.mark.parametrize(
+    ("use", "verdict", "words"),
+    [
+        (DiskUse(), Verdict.PASS, "no process"),
+        (DiskUse("/srv", ended="bash (7)"), Verdict.WARN, "use /srv on node1, and will be killed: bash (7)"),
+        (DiskUse("/srv", ended="bash (7)", waits=True), Verdict.FAIL, "does not end these processes: bash (7)"),
+        (DiskUse("/srv", ended="bash (7)", spared="sshd (6)"), Verdict.FAIL, "does not end these processes: sshd (6)"),
+        (DiskUse(why="no answer"), Verdict.WARN, "unknown which processes use the disk on node1: no answer"),
+    ],
+)
+async def test_the_users_of_the_masters_shared_disk_are_named(tmp_path, use, verdict, words):
+    async with simulated(tmp_path) as cluster:
+        served = cluster.served[THREE]
+        served.disk_use = use
+        promotion = OperationRequest(ChangeKind.PROMOTE, TWO)
+        assert "shared-disk" not in verdicts(await looked(cluster, THREE, promotion))
+        served.told["shared_disk"] = True
+        for operation in (promotion, OperationRequest(ChangeKind.SUSPEND, ONE)):
+            [check] = [
+                check for check in (await looked(cluster, THREE, operation)).checks if check.name == "shared-disk"
+            ]
+            assert (check.verdict, check.safety) == (verdict, False)
+            assert words in check.reason
+        assert "shared-disk" not in verdicts(await looked(cluster, THREE, OperationRequest(ChangeKind.SUSPEND, TWO)))
 
 
 async def test_a_mark_counts_behind_a_reason_that_passes(tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from coroctl.daemon.clock import TooLate, now_us
-from coroctl.daemon.service import guard, members, service_set, service_watch
+from coroctl.daemon.service import guard, members, service_set, service_watch, stopper
 from coroctl.daemon.service import systemctl as systemd
 from coroctl.daemon.service.service_set import Limits, ServiceSet
 from coroctl.daemon.service.systemctl import ServiceError
@@ -354,6 +354,7 @@ async def test_killed_often_it_may_still_start(units):
 @pytest.mark.parametrize("shared", [True, False], ids=["shared disk", "other file system"])
 async def test_only_a_shared_disk_that_is_busy_keeps_the_service_from_ending(units, monkeypatch, shared):
     monkeypatch.setattr(members, "_is_shared_disk", lambda unit: shared and unit.Id == MOUNT)
+    monkeypatch.setattr(stopper, "EVICTION_S", 0)
     service = await units.service(f"{MOUNT} {UNIT}", {UNIT: SLEEP, MOUNT: TMPFS.format("t1")})
     await service.start(0, 60)
     await kill(service, unmount=False)
@@ -370,6 +371,7 @@ async def test_only_a_shared_disk_that_is_busy_keeps_the_service_from_ending(uni
 
 @pytest.mark.parametrize("place", ["at /srv/t2", "in the mount namespace of process"])
 async def test_a_shared_disk_is_unmounted_only_when_no_copy_of_the_mount_is_left(units, monkeypatch, place):
+    monkeypatch.setattr(stopper, "EVICTION_S", 0)
     monkeypatch.setattr(members, "_is_shared_disk", lambda unit: unit.Id == MOUNT)
     service = await units.service(f"{MOUNT} {UNIT}", {UNIT: SLEEP, MOUNT: TMPFS.format("t1")})
     await service.start(0, 60)

@@ -59,6 +59,10 @@ class Owner:
 
     def __init__(self):
         self.lease_s, self.permits, self.cleared = 60, 0, True
+        self.kills = False
+        """Some tests keep a mount busy themselves."""
+        self.notes = []
+        self.usable_reports = 0
 
     def permit(self, *, may_start):
         self.permits += may_start
@@ -80,6 +84,15 @@ class Owner:
 
     def stuck(self, why):
         """The tests read `problems`."""
+
+    def disk_still_usable(self):
+        self.usable_reports += 1
+
+    def may_end_disk_users(self):
+        return self.kills
+
+    def note(self, name, **details):
+        self.notes.append((name, details))
 
 
 class Units:

@@ -1,0 +1,74 @@
+"""Finds the processes that use a shared disk, and says which of them must be spared (U1). Changes nothing."""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.daemon.programs import outside_program, run_program
+from coroctl.daemon.service import scan_processes
+from coroctl.daemon.service.scan_processes import Process
+from coroctl.daemon.service.systemctl import ServiceError
+from coroctl.words import listed, plain
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from coroctl.daemon.service.mounts import Mount
+
+SEARCH_S = 20.0
+_SPARED_PROGRAMS = re.compile(
+    r"corosync(-qdevice|-qnetd)?|sshd(-session|-auth)?|qemu-(system-.*|kvm)|kvm|corolistener|coroctl(\.pyz)?"
+)
+_SPARED_GROUPS = re.compile(
+    r"/((corosync|corolistener|coroctl)(-[^/]+)?\.service|[^/]+\.mount|machine-qemu[^/]+|[^/]+\.libvirt-qemu)(/|$)"
+)
+"""A VM's group also has its helpers, such as virtiofsd. A mount unit's has umount, or the server of a FUSE mount."""
+
+
+class SharedMount(NamedTuple):
+    """A shared disk of the service."""
+
+    where: str
+    disk: Mount
+    places: tuple[str, ...]
+    """The mount points of all members. Some may be bind mounts of this disk."""
+
+
+async def find(mount: SharedMount) -> list[Process]:
+    """Return the processes that keep the disk from being unmounted. Raises ServiceError."""
+    said = await outside_program.run(
+        Path(sys.executable),
+        SEARCH_S,
+        "search of corolistener for the users of a shared disk",
+        arguments=("-IS", scan_processes.__file__, mount.disk.device, str(mount.disk.root), *mount.places),
+        environment={run_program.WHOLE: "1"},
+        quiet=True,
+        is_hook=True,  # Only such a unit can start during a shutdown.
+    )
+    if said.code != 0:
+        raise ServiceError(said.text.rpartition("\n")[2] or "the search was killed")
+    try:
+        return [Process(*fields) for fields in json.loads(said.text)]
+    except (ValueError, TypeError):
+        raise ServiceError("the search gave no valid answer") from None
+
+
+def is_spared(process: Process) -> bool:
+    """Return True if the node, the cluster, a guest or the operator's way in would be lost with the process."""
+    if process.pid == 1 or process.is_kernel_thread or _SPARED_GROUPS.search(process.group):
+        return True
+    return any(_SPARED_PROGRAMS.fullmatch(name) for name in (process.program, process.name))
+
+
+def belongs_to(process: Process, units: Iterable[str]) -> bool:
+    groups = process.group.split("/")
+    return any(unit in groups or f"_{unit}" in groups for unit in units)
+
+
+def describe(processes: Iterable[Process], most: int) -> str:
+    """Return a list such as ``bash (812) and rsync (977)``."""
+    return listed((f"{plain(process.name)} ({process.pid})" for process in processes), most)
