@@ -74,6 +74,7 @@ class Node(SimNode):
         """How long each step that the daemon begins waits for the event loop."""
         self.waiting = 0
         """How many steps wait for the event loop."""
+        self.last_turn_at = 0
         self.thawed_at = self.all_thawed_at = -10 * SECOND
         self.unfenced_until = 0
         """Until when the node may act as master after its hypervisor had stopped it: only fencing rules that out."""
@@ -247,9 +248,8 @@ class Node(SimNode):
     def perform(self, action: AnyAction) -> None:
         """Carry out one action, unless a fault changes what becomes of it."""
         match action:
-            case RunStep() if self.turn_us:
-                self.waiting += 1
-                self.cluster.timeline.after(self.turn_us, self.deliver_to, self.incarnation, action)
+            case RunStep() if self.turn_us or self.waiting:
+                self.queue_step(action)
             case CommitDeadMan(ticket) if self.dead_man_refuses:
                 self.later(NETLINK_US, DeadManRefused(ticket))
             case WriteRun(run):
@@ -263,6 +263,13 @@ class Node(SimNode):
                 self.wire.perform(action)
             case _:
                 perform(self, action)
+
+    def queue_step(self, action: RunStep) -> None:
+        """Let a step wait for a busy event loop. As in asyncio, it does not begin before an earlier one."""
+        timeline = self.cluster.timeline
+        self.last_turn_at = max(timeline.now + self.turn_us, self.last_turn_at if self.waiting else 0)
+        self.waiting += 1
+        timeline.at(self.last_turn_at, self.deliver_to, self.incarnation, action)
 
     def send(self, action: Send) -> None:
         advertised = action.heartbeat.advertised

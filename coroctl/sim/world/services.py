@@ -113,7 +113,7 @@ class Services:
                 sim_node.deliver_to(incarnation, Failed(action.number, what, "the lease has ended"))
                 return
             self.run_service()
-        elif what is Step.STOP_SERVICE:
+        elif what is Step.STOP_SERVICE and self.was_told_to_stop:  # As in ServiceSet, a later start is left alone.
             self.kill_service()
         sim_node.deliver_to(incarnation, Done(action.number, what))
 
