@@ -1,6 +1,7 @@
 """Share the steps of all commands that change the cluster: preflight, questions, progress, report.
 
-Once a change is requested, the daemon completes it: Ctrl-C, or a lost terminal, only ends the progress report.
+Once a change is requested, the daemon completes it: Ctrl-C, or a lost terminal, only ends the progress report. During a
+handover that may have to be taken back, they take effect when it has ended.
 """
 
 from __future__ import annotations
@@ -14,10 +15,12 @@ from typing import TYPE_CHECKING
 from coroctl import typed_json
 from coroctl.changes import LARGEST_PRIO, OF_SETTINGS, ChangeKind, Check, Verdict
 from coroctl.cli import target
+from coroctl.cli.signals import forward_signals
 from coroctl.cli.text import table
 from coroctl.control.change import EXIT_REFUSED, EXIT_UNKNOWN, ChangeClient, Report, Step
 from coroctl.control.drill.evidence import scope
 from coroctl.control.drill.values import Aspect
+from coroctl.control.interruption import interruption_of
 from coroctl.control.operations import OperationRequest, command_line, to_type, topic
 from coroctl.sources.corolistener.client import CONTROL, GROUPS, Client, Denied, Json, Rejected
 from coroctl.sources.corolistener.snapshot import snapshot_of
@@ -148,19 +151,33 @@ def carry_out(
     operation: OperationRequest,
     preflight_result: PreflightResult,
 ) -> int:
-    try:
-        report = changes.carry_out(operation, preflight_result, lambda step: _progress(args, step))
-    except KeyboardInterrupt:
-        text = "UNKNOWN: the change continues in the background; check coroctl status and coroctl events"
-        print(f"\ncoroctl: {text}", file=sys.stderr)
+    """Make the change, print its steps and its report, and return the exit code."""
+    interruption = interruption_of(changes, operation, preflight_result)
+    on_step = interruption.guard_output(lambda step: _progress(args, step))
+    with forward_signals(interruption):
+        try:
+            report = changes.carry_out(operation, preflight_result, on_step)
+        except KeyboardInterrupt:
+            text = "UNKNOWN: the change continues in the background; check coroctl status and coroctl events"
+            print(f"\ncoroctl: {text}", file=sys.stderr)
+            return EXIT_UNKNOWN
+        _print_report(args, preflight_result, report)
+    # A script such as `coroctl promote node2 && reboot` must not go on after Ctrl-C. A drill has codes of its own.
+    if report.done and interruption.was_deferred and not report.trials:
+        print("coroctl: interrupted, but the change is complete", file=sys.stderr)
         return EXIT_UNKNOWN
-    if args.json:
-        print(json.dumps(_as_json(preflight_result, report), indent=2))
-    elif lines := report_lines(report):
-        print("\n".join(lines), flush=True)
-    if not report.done:
-        print(f"coroctl: {plain(report.sentence)}", file=sys.stderr)
     return EXIT_UNKNOWN if report.missing else _EXITS.get(report.verdict, EXIT_UNKNOWN)
+
+
+def _print_report(args: argparse.Namespace, preflight_result: PreflightResult, report: Report) -> None:
+    try:
+        if args.json:
+            print(json.dumps(_as_json(preflight_result, report), indent=2))
+        elif lines := report_lines(report):
+            print("\n".join(lines), flush=True)
+    finally:  # Ctrl-C also ends the reader of a pipe, such as tee.
+        if not report.done:
+            print(f"coroctl: {plain(report.sentence)}", file=sys.stderr)
 
 
 # Questions

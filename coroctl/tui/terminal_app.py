@@ -106,8 +106,10 @@ class TerminalApp(App[None]):
             await self.on_event(event)
 
     async def action_quit(self) -> None:
-        """During a drill, only stop that: the user has to see whether the service has come back."""
-        if not unfinished.stop():
+        """During a drill or a handover, only stop that: the user has to see whether the service has come back."""
+        if unfinished.stop():
+            self.show_note(Note("a switchover is under way: wait for its result, and quit again", Tone.WARN))
+        else:
             self.exit()
 
     def on_resize(self, event: events.Resize) -> None:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import threading
 from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.control.maintenance.steps import Wait
+from coroctl.control.maintenance.succession import Succession
 from coroctl.demo.cluster import SimulatedCluster
 from coroctl.demo.simulated import show
 from coroctl.tui.app import Console
@@ -91,3 +94,34 @@ async def test_vms_are_stopped_started_forgotten_and_adopted(tmp_path, monkeypat
             for keys, words in walk:
                 await pilot.press(*keys)
                 await shows(pilot, words)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(
+    ("keys", "notice"),
+    [(("ctrl+c",), "Stopping: wait until the switchover has ended"), (("escape", "q"), "a switchover is under way")],
+    ids=["in the dialog", "behind it"],
+)
+async def test_the_console_does_not_quit_during_the_handover_of_a_maintenance(tmp_path, monkeypatch, keys, notice):
+    monkeypatch.setattr("coroctl.demo.simulated.STEP_S", 0.25)
+    monkeypatch.setattr("coroctl.demo.simulated.show", lambda cluster, *_: show(cluster, lambda: False))
+    confirmed = threading.Event()
+    monkeypatch.setattr(Succession, "step", lambda *_: None if confirmed.is_set() else Wait(""))
+    walk = (
+        ((), "★ master"),
+        (("T",), "To override"),
+        ((*"restart", "enter"), "To confirm"),
+        ((*"node1", "enter"), "node2 is master"),
+        (keys, notice),
+    )
+    with (tmp_path / "simulated.log").open("w") as log:
+        async with Console(SimulatedCluster(log)).run_test(size=(80, 24)) as pilot:
+            try:
+                for pressed, words in walk:
+                    await pilot.press(*pressed)
+                    await shows(pilot, words)
+            finally:
+                confirmed.set()
+            await shows(pilot, "interrupted. Now node2 serves")
+            await pilot.press("ctrl+c")
+            assert pilot.app.return_code == 0

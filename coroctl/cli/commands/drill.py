@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import argparse
-import os
-import signal
 import sys
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -20,15 +17,10 @@ from coroctl.model import NodeId, Snapshot
 from coroctl.words import plain
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from coroctl.cli.parser import Parser
     from coroctl.control.access.interface import ClusterAccess
-    from coroctl.control.change import Report, Step
-    from coroctl.control.preflight import PreflightResult
 
 OVER_SSH = True
-_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 def configure(parser: Parser) -> None:
@@ -64,27 +56,7 @@ def _operation(args: argparse.Namespace, snapshot: Snapshot) -> OperationRequest
 
 
 def _way(args: argparse.Namespace, cluster: ClusterAccess) -> tuple[Drill, Snapshot]:
-    drill = _StoppedBySignals(cluster, procedures.changes(args), args.timeout)
+    drill = Drill(cluster, procedures.changes(args), args.timeout)
     drill.test = partial(run_test, args.test[0]) if args.test else None
     drill.tell = lambda text: print(f"coroctl: {plain(text)}", file=sys.stderr)  # until the run begins
     return drill, present(cluster)
-
-
-class _StoppedBySignals(Drill):
-    """While it runs, a signal does not end the process, but makes the drill put the service back."""
-
-    def carry_out(
-        self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
-    ) -> Report:
-        heeded = (one for one in _SIGNALS if signal.getsignal(one) is not signal.SIG_IGN)  # nohup ignores one
-        before = {one: signal.signal(one, self._signalled) for one in heeded}
-        try:
-            return super().carry_out(operation, preflight, on_step)
-        finally:
-            for number, handler in before.items():
-                signal.signal(number, handler)
-
-    def _signalled(self, *_: object) -> None:
-        self.stop()
-        with suppress(OSError):  # `print` is not reentrant
-            os.write(2, b"\ncoroctl: stopping; wait until the service and the priorities are back\n")

@@ -18,6 +18,7 @@ from coroctl.control.drill.switchovers import Ended, Switchovers, probes_of
 from coroctl.control.drill.values import FAILURE_CHARS, NO_PORT, TEST_FAILED, Aspect, ClientResult, Result, Trial
 from coroctl.control.forcing import check_force
 from coroctl.control.handover import who_serves
+from coroctl.control.interruption import Interruption
 from coroctl.control.maintenance.claim import DRILL
 from coroctl.control.maintenance.claimant import Claimant, this_run
 from coroctl.control.maintenance.procedure import present
@@ -58,16 +59,13 @@ class Drill:
         self.tell: Callable[[str], object] = lambda _text: None
         self.test: Callable[[float, Callable[[], object]], ClientResult] | None = None
         """Runs the operator's command; None without ``--test``."""
-        self.is_stopping = False
+        self.interruption = Interruption("the service and the priorities are back")
+        """A request makes `carry_out` put the service back, and return."""
         self._claimant = claimant or Claimant(cluster.claim, this_run(), prefix=DRILL)
         self._told: set[Hashable] = set()
         self._trials: list[Trial] = []
         self._undone: list[str] = []
         """What the drill has failed to record or to put back."""
-
-    def stop(self) -> None:
-        """Make `carry_out` put the service back, and return. Any thread or signal handler may call this."""
-        self.is_stopping = True
 
     def tell_once(self, text: str, subject: Hashable) -> None:
         if subject not in self._told:
@@ -94,15 +92,10 @@ class Drill:
         self, _operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
     ) -> Report:
         begun = self.clock()
-
-        def tell(text: str) -> None:
-            try:
-                on_step(Step(self.clock() - begun, text))
-            except OSError:  # The terminal or the pipe has gone.
-                self.stop()
-
-        self.tell = tell
-        way = Switchovers(self, self._plan, lambda: INTERRUPTED * self.is_stopping)
+        self.interruption.defer()
+        tell_step = self.interruption.guard_output(on_step)
+        self.tell = lambda text: tell_step(Step(self.clock() - begun, text))
+        way = Switchovers(self, self._plan, lambda: INTERRUPTED if self.interruption.is_requested else "")
         try:
             with self._claimant.held(self.pause):
                 self._insist_ready(way)

@@ -21,6 +21,7 @@ from coroctl.changes import ChangeKind
 from coroctl.control import vm_stop_results
 from coroctl.control.change import Report, Step
 from coroctl.control.forcing import check_force
+from coroctl.control.interruption import Interrupted, Interruption
 from coroctl.control.maintenance import plan, readiness, steps
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
 from coroctl.control.maintenance.succession import Succession, describe_master
@@ -75,6 +76,8 @@ class Procedure:
         """`changes` makes the changes instead of `cluster`. Without `with_vms`, the end moves no VM back."""
         self.cluster, self.changes, self.timeout_s, self._with_vms = cluster, changes or cluster, timeout_s, with_vms
         self.tell: Callable[[str], object] = lambda _text: None
+        self.interruption = Interruption()
+        """It is deferred from the suspension of a master until a successor is confirmed, or the master is back."""
         self._force: frozenset[str] = frozenset()
         self._has_asked = False
         self._shown: Situation | None = None
@@ -145,12 +148,13 @@ class Procedure:
         self._host = preflight.host
         self._step_reports = []
         self._reason = "" if NOT_RECORDED in preflight.checks else operation.reason
-        self.tell = lambda text: on_step(Step(self.clock() - begun, text))
+        tell_step = self.interruption.guard_output(on_step)
+        self.tell = lambda text: tell_step(Step(self.clock() - begun, text))
         try:
             verdict, why = "ok", self.run(operation)
         except Stopped as error:
             verdict, why = ("failed", f"{error}{self._so_far()}") if self._has_asked else ("refused", str(error))
-        except KeyboardInterrupt:
+        except (KeyboardInterrupt, Interrupted):
             verdict, why = "unknown", f"interrupted{self._so_far()}"
         return self._add_stop_results(Report(verdict, why, "", (), self.clock() - begun, about_master=False))
 
@@ -185,6 +189,8 @@ class Procedure:
             if self._leaving:
                 raise Stopped(f"{error}. {self._take_back(node)}") from None
             raise
+        finally:
+            self.interruption.allow()
         self._leaving = None
         self.follow(leave)
         objections = []
@@ -274,6 +280,7 @@ class Procedure:
         since, said = self.clock(), ""
         refused_since: float | None = None
         while True:
+            self.interruption.check()
             situation, step = self._next(next_of)
             if isinstance(step, Wait):
                 why: str | None = step.why
@@ -321,16 +328,18 @@ class Procedure:
         return self._request(step.operation._replace(force=force), found, situation)
 
     def _request(self, operation: OperationRequest, found: PreflightResult, situation: Situation) -> str | None:
-        had_asked, self._has_asked = self._has_asked, True
         was_leaving = self._leaving
         if _hands_over(operation, found, situation):
-            self._leaving = operation.node
+            self._begin_handover(operation.node)
+        had_asked = self._has_asked
+        self._has_asked = True
         report = self.changes.carry_out(operation, found, lambda _step: None)
         self._step_reports.append(report)
         for clause in vm_stop_results.describe(report.powered_off, report.shutdown_unknown):
             self.tell(clause)
-        if report.verdict == "refused":
+        if report.verdict == "refused" and self._leaving != was_leaving:
             self._leaving = was_leaving
+            self.interruption.allow()
         self._has_asked = had_asked or report.verdict != "refused"
         if report.done and report.about_master:
             self.tell(f"{report.master} is master" if report.master else "no master")
@@ -342,6 +351,14 @@ class Procedure:
         if report.verdict == "withdrawn":
             raise Stopped(f"{report.why}; with --cold, the next run restarts it instead")
         return None if report.done else report.why or report.missing
+
+    def _begin_handover(self, node: NodeId) -> None:
+        """Raises Interrupted if the run was asked to stop before."""
+        # Only this process resumes the master if no standby can serve, so it must outlive the handover.
+        self.interruption.defer()
+        if self.interruption.is_requested and self._leaving is None:
+            raise Interrupted
+        self._leaving = node
 
     def _so_far(self) -> str:
         try:

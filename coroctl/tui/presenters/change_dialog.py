@@ -188,10 +188,18 @@ def _line_up(names: Iterable[str], master: str) -> str:
     return "   ".join(f"★ {name}" if name == master else f"  {name}" for name in names)
 
 
-def running_dialog(operation: OperationRequest, name: str, steps: Iterable[Step]) -> ConfirmContent:
-    """Show the steps so far, while the daemon carries out the change. The user may close the dialog."""
+def running_dialog(operation: OperationRequest, name: str, steps: Iterable[Step], awaited: str = "") -> ConfirmContent:
+    """Show the steps so far, while the daemon carries out the change. The user may close the dialog.
+
+    `awaited`: what must happen before the console can quit, if the user has tried that.
+    """
     more = "; quitting the console does" if operation.action in PROCEDURES else ""
     remarks = (Remark(f"In progress. Closing this dialog does not stop it{more}.", strong=True), *_steps(steps))
+    if awaited:  # It comes last, because the dialog is scrolled to its end.
+        remarks = (
+            *remarks[1:],
+            Remark(f"Stopping: wait until {awaited}, and quit again.", tone=Tone.WARN, strong=True),
+        )
     return ConfirmContent(title_of(operation, name), remarks, dismiss="Close", at_end=True)
 
 

@@ -15,6 +15,7 @@ from textual import on
 from textual.binding import Binding
 
 from coroctl.changes import LARGEST_PRIO, ON_ALL_VMS, ChangeKind
+from coroctl.control.interruption import Interruption, interruption_of
 from coroctl.control.operations import ActionError, OperationRequest, power_request
 from coroctl.control.reason import checked
 from coroctl.errors import CoroctlError
@@ -24,6 +25,7 @@ from coroctl.tui.messages import ActionEnded
 from coroctl.tui.presenters import change_dialog
 from coroctl.tui.screens.modal import ModalPage
 from coroctl.tui.screens.page import key_of
+from coroctl.tui.terminal import unfinished
 from coroctl_widgets import ConfirmDialog, Note
 
 if TYPE_CHECKING:
@@ -76,6 +78,8 @@ class ActionScreen(ModalPage[None]):
         self._is_looking = False
         """Whether a preflight is due or running."""
         self._steps: list[Step] = []
+        self._interruption = Interruption()
+        self._is_changing = False
         self._note: Note | None = Note(f"{change_dialog.title(action, wanted.label)}: nothing was changed")
         """What the user reads after closing the dialog; None if the result was already shown."""
         self._dialog = ConfirmDialog(self._question() if self._phase is Phase.VALUE else self._preview)
@@ -243,6 +247,8 @@ class ActionScreen(ModalPage[None]):
             self._carry_out(self._operation, self._preflight)
 
     def _carry_out(self, operation: OperationRequest, preflight: PreflightResult) -> None:
+        self._interruption = interruption_of(self._cluster, operation, preflight)
+        self._is_changing = True
         self._enter(Phase.SUBMITTED, self._progress())
         self._note = Note(f"{change_dialog.title_of(operation, self._of)}: in progress; the result will appear here")
         app = self.app
@@ -260,14 +266,27 @@ class ActionScreen(ModalPage[None]):
 
     def _report_of(self, operation: OperationRequest, preflight: PreflightResult) -> Report:
         """Make the change. Blocks."""
-        return self._cluster.carry_out(operation, preflight, lambda step: self.call_later(self._show_step, step))
+        try:
+            with unfinished.work(self._request_stop):
+                return self._cluster.carry_out(
+                    operation, preflight, lambda step: self.call_later(self._show_step, step)
+                )
+        finally:
+            self._is_changing = False
+
+    def _request_stop(self) -> bool:
+        """Return True if the console must stay until the change has ended. Any thread may call this."""
+        must_wait = self._interruption.request()
+        self.call_later(lambda: self._dialog.show(self._progress()) if self._is_changing else None)
+        return must_wait
 
     def _show_step(self, step: Step) -> None:
         self._steps.append(step)
         self._dialog.show(self._progress())
 
     def _progress(self) -> ConfirmContent:
-        return change_dialog.running_dialog(self._operation, self._of, self._steps)
+        awaited = self._interruption.awaited if self._interruption.was_deferred else ""
+        return change_dialog.running_dialog(self._operation, self._of, self._steps, awaited)
 
 
 def _request(action: ChangeKind, wanted: Wanted, names: Mapping[NodeId, str]) -> OperationRequest:

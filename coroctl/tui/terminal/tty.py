@@ -29,6 +29,7 @@ SLOW_FPS: Final = "15"
 RESTORE_TITLE: Final = "\x1b[23;2t"
 LEAVE: Final = b"\x1b[?1000l\x1b[?1003l\x1b[?1006l\x1b[?2004l\x1b[?1049l\x1b[?25h" + RESTORE_TITLE.encode()
 """Switch off mouse and bracketed paste, leave the alternate screen, show the cursor, give the window its title back."""
+_WAITING: Final = b"coroctl: stopping; wait until the switchover has ended\r\n"
 
 
 def is_terminal() -> bool:
@@ -56,21 +57,23 @@ def settings() -> list[object] | None:
 
 
 def end_on_signals(end: Callable[[int], object], before: list[object] | None) -> None:
-    """On SIGTERM or SIGHUP, call ``end`` with the shell's exit code for the signal. Must be called in the running loop.
+    """On SIGTERM, SIGHUP or SIGINT, call ``end`` with the exit code. Must be called in the running loop.
 
     If the loop is blocked because the terminal does not read, the process still ends after GRACE_S seconds, with the
-    terminal's settings restored from `before`.
+    terminal's settings restored from `before`. Only `unfinished` work keeps it alive for longer.
     """
     loop = asyncio.get_running_loop()
 
     def come(number: int, _frame: FrameType | None) -> None:
+        code = 0 if number == signal.SIGINT else 128 + number  # SIGINT is like the key Ctrl-C.
+        unfinished.stop()  # No handover may begin while the loop is on its way out.
         with contextlib.suppress(RuntimeError):  # the loop has ended already
-            loop.call_soon_threadsafe(end, 128 + number)
-        last = threading.Timer(GRACE_S, _end_at_once, (128 + number, before))
+            loop.call_soon_threadsafe(end, code)
+        last = threading.Timer(GRACE_S, _end_at_once, (code, before))
         last.daemon = True
         last.start()
 
-    for number in (signal.SIGTERM, signal.SIGHUP):
+    for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGINT):
         signal.signal(number, come)
 
 
@@ -78,7 +81,7 @@ def _end_at_once(code: int, before: list[object] | None) -> None:
     """Restore the terminal as far as possible without waiting for it, and end the process."""
     with contextlib.suppress(OSError):
         os.set_blocking(1, False)
-        os.write(1, LEAVE)
+        os.write(1, LEAVE + (_WAITING if unfinished.stop() else b""))
     with contextlib.suppress(OSError, termios.error):
         os.set_blocking(1, True)
         if before is not None:

@@ -1,4 +1,4 @@
-"""Keep the process alive until work that must not be cut off, such as a drill, has been wound up."""
+"""Keep the process alive until work that must not be cut off, such as a drill or a handover, has been wound up."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-_running: dict[threading.Event, Callable[[], object]] = {}
+_running: dict[threading.Event, Callable[[], bool]] = {}
 
 
 @contextmanager
-def work(stop: Callable[[], object]) -> Iterator[None]:
-    """Make `wind_up` call `stop`, and wait for the end of this block."""
+def work(stop: Callable[[], bool]) -> Iterator[None]:
+    """Make `wind_up` call `stop` and, if that returns True, wait for the end of this block."""
     ended = threading.Event()
     _running[ended] = stop
     try:
@@ -24,16 +24,12 @@ def work(stop: Callable[[], object]) -> Iterator[None]:
         ended.set()
 
 
-def stop() -> bool:
-    """Ask all work to stop. Return True if there is any."""
-    found = _running.copy()
-    for ask in found.values():
-        ask()
-    return bool(found)
+def stop() -> list[threading.Event]:
+    """Ask all work to stop. Return the end of each piece that must be waited for."""
+    return [ended for ended, ask in _running.copy().items() if ask()]
 
 
 def wind_up() -> None:
-    """Stop all work, and block until it has ended."""
-    stop()
-    for ended in _running.copy():
+    """Stop all work, and block until the process may end."""
+    for ended in stop():
         ended.wait()
