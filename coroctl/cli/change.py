@@ -304,6 +304,7 @@ def _as_json(preflight_result: PreflightResult, report: Report | None) -> Json:
             **({"ok_to_stop": report.ok_to_stop} if report.ok_to_stop else {}),
             **({"powered_off": list(report.powered_off)} if report.powered_off else {}),
             **({"shutdown_unknown": list(report.shutdown_unknown)} if report.shutdown_unknown else {}),
+            **({"disk_not_released": True} if report.disk_not_released else {}),
             **(_of_drill(report) if report.trials else {}),
         },
     }

@@ -1,7 +1,7 @@
 """Carry out one change: run its preflight, send the request, follow its progress, and report the result.
 
-The daemon completes the change even if no client follows it: a lost connection only ends the reports. The functions
-block; the console calls them on a thread. This module prints nothing.
+The daemon completes the change even if no client follows it, but only a client takes a stuck handover back. The
+functions block; the console calls them on a thread. This module prints nothing.
 """
 
 from __future__ import annotations
@@ -23,10 +23,11 @@ from coroctl.control.handover import NOBODY_SERVES
 from coroctl.control.operations import OperationRequest, command_line
 from coroctl.control.preflight import APPLIED, FORECAST, FORECAST_S, PreflightResult, from_json
 from coroctl.control.reason import with_warning
+from coroctl.control.take_back import Reversal, may_take_back
 from coroctl.control.vm_power_progress import VmPowerProgress
 from coroctl.control.vm_progress import VmProgress
 from coroctl.errors import CoroctlError
-from coroctl.model import NodeId
+from coroctl.model import NodeId, Snapshot
 from coroctl.sources.corolistener.client import CONTROL, GROUPS, Client, Denied, Outcome, ProtocolError, Stream
 from coroctl.sources.corolistener.snapshot import DaemonStatus, status_of
 from coroctl.sources.corolistener.vms import vm_list
@@ -42,6 +43,8 @@ COPIED_S = 900.0
 LOOK_AGAIN_S = 0.5
 ANSWER_S = 5.0
 """How long a completed switchover waits for the service's first answer, in order to show the downtime."""
+STUCK_S = 3.0
+"""How long the former master must report a disk that it cannot unmount. It waits only for a shared one."""
 ATTEMPTS = 3
 """How often a preflight is requested if its forecast is late. The daemon goes on computing it meanwhile."""
 MOVED_ON = "changed since you looked"
@@ -78,6 +81,8 @@ class Report(NamedTuple):
     """The VMs whose guests the change has ended without a clean shutdown."""
     shutdown_unknown: tuple[str, ...] = ()
     """The VMs that it has stopped, and whose nodes have not said how their guests ended."""
+    disk_not_released: bool = False
+    """Whether the handover has failed because the former master could not unmount a shared disk."""
 
     @property
     def master(self) -> str:
@@ -166,6 +171,24 @@ class ChangeClient:
         self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]
     ) -> Report:
         """Request the change and follow it; `on_step` is called with each step."""
+        before = self._read_snapshot() if may_take_back(operation, preflight) else None
+        report = self._request(operation, preflight, on_step)
+        if not report.disk_not_released or before is None or before.master is None:
+            return report
+        clock = self._client.clock
+        begun = clock.now() - report.took_s
+        reversal = Reversal(self, self._read_snapshot, clock, before, before.master)
+        report = reversal.carry_out(operation.node, report, lambda text: on_step(Step(clock.now() - begun, text)))
+        return report._replace(took_s=clock.now() - begun)
+
+    def _read_snapshot(self) -> Snapshot | None:
+        with suppress(CoroctlError):
+            return status_of(self._client.snapshot()).snapshot
+        return None
+
+    def _request(
+        self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]
+    ) -> Report:
         with closing(_LocalDaemon(self._client, operation, preflight, self._asked_by)) as daemon:
             before = daemon.vms() if vm_stop_results.may_stop_guests(operation, preflight) else None
             report = follow(daemon, operation, preflight, on_step)
@@ -232,9 +255,16 @@ def follow(
     report = Report(outcome.verdict, in_plain_words(outcome.why), missing, progress.nodes(made=made), took_s, moves)
     if made and operation.action in (ChangeKind.VM_FORGET, ChangeKind.VM_ADOPT):
         report = report._replace(why=vm_answers.of_forget(report.why, daemon.names()))
-    if missing and (why := progress.failure()):
-        report = report._replace(verdict=progress.failed, why=why, missing="")
-    return with_way_back(report, operation, preflight)
+    return with_way_back(_with_failure(report, progress) if missing else report, operation, preflight)
+
+
+def _with_failure(report: Report, progress: ConfigProgress | VmProgress) -> Report:
+    """Return an incomplete report as a failure, if it is known why the rest will not happen."""
+    if isinstance(progress, ConfigProgress) and (why := progress.unreleased_disk()):
+        return report._replace(verdict="failed", why=why, missing="", disk_not_released=True)
+    if why := progress.failure():
+        return report._replace(verdict=progress.failed, why=why, missing="")
+    return report
 
 
 def _progress_of(
@@ -331,6 +361,7 @@ def _settle(progress: ConfigProgress | VmProgress, look: Callable[[float], objec
     begun = now()
     end = begun + progress.settle_s
     missed_at = begun
+    unstuck_at = begun
     trusted_at = begun + (progress.stale_s if isinstance(progress, VmProgress) else 0)
     while True:
         missing = progress.missing()
@@ -342,6 +373,10 @@ def _settle(progress: ConfigProgress | VmProgress, look: Callable[[float], objec
         elif missing:
             missed_at = now()
             end = max(end, begun + progress.vacancy_s())
+            if not progress.unreleased_disk():
+                unstuck_at = now()
+            elif now() >= unstuck_at + STUCK_S:
+                return missing
         elif not progress.awaits_answer() or now() >= missed_at + ANSWER_S:
             return ""
         if missing and ((now() >= trusted_at and progress.failure()) or now() >= end):

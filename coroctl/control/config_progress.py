@@ -91,6 +91,10 @@ class ConfigProgress:
         """Return why the intended master does not serve; empty if it still may, or if any other node would do."""
         return "" if self._role is None or self._preflight.removes_this_node else self._role.failure()
 
+    def unreleased_disk(self) -> str:
+        """Return why the handover is stuck on the former master's disk; empty if it is not."""
+        return "" if self._role is None else self._role.unreleased_disk()
+
     def vacancy_s(self) -> float:
         """Return how long the change may take because the role is being handed over; 0 while there is a master."""
         if self._role is None or self._role.status.snapshot.master is not None:

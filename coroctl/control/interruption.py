@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from coroctl.changes import ChangeKind
+from coroctl.control.take_back import may_take_back
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -80,6 +80,6 @@ def interruption_of(changes: Changes, operation: OperationRequest, preflight: Pr
     if isinstance(changes, Interruptible):
         return changes.interruption
     interruption = Interruption()
-    if operation.action in (ChangeKind.PROMOTE, ChangeKind.PRIORITY) and preflight.may_move:
+    if may_take_back(operation, preflight):
         interruption.defer()
     return interruption

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.takeover import alarms_of
 from coroctl.changes import ChangeKind
 from coroctl.control.handover import Handover
 from coroctl.model import label, named
@@ -83,6 +84,17 @@ class RoleOutcome:
         if node is not None and best is not None and best is not node and self._is_known(node):
             return f"{label(node)} could not take over ({label(best)} has a higher priority now)"
         return ""
+
+    def unreleased_disk(self) -> str:
+        """Return why the former master keeps the lease without serving, if that is a disk that it cannot unmount."""
+        snapshot = self.status.snapshot
+        former = snapshot.node(self._former)
+        if former is None or former.nodeid == self._intended or not self._holds_lease(former):
+            return ""
+        alarm = alarms_of(snapshot, former).get("STILL_MOUNTED")
+        if alarm is None or not (self._master is None or self.is_stopping):
+            return ""
+        return f"{label(former)} could not release the service's disk ({alarm.about or alarm.what})"
 
     def steps(self, *, loaded: bool) -> Iterator[str]:
         """Describe the present stage of the role's move. `loaded`: whether a node has loaded the change."""

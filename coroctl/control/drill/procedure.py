@@ -126,7 +126,7 @@ class Drill:
         why = ""
         try:
             for node in self._plan.standbys:
-                why = why or way.objection() or self._claimant.renew()
+                why = why or way.stuck_why or way.objection() or self._claimant.renew()
                 trial = Trial(node, self._plan.name(node), Result.NOT_TESTED, why) if why else self._try(way, node)
                 self._trials.append(trial)
                 if trial.result is Result.FAILED:

@@ -62,6 +62,8 @@ class Switchovers:
         self.objection = objection
         """Returns why the run must not go on; empty if it may."""
         self.has_changed = False
+        self.stuck_why = ""
+        """Why a master has been unable to hand over."""
         self._unreached_since: float | None = None
         """Since when clients have not been served by a master that answers only itself, and so measures no downtime."""
         self._version = 0
@@ -159,6 +161,10 @@ class Switchovers:
 
     def _promote(self, node: NodeId) -> None:
         report = self.change(OperationRequest(ChangeKind.PROMOTE, node), frozenset({"failback", "forecast"}))
+        if report is not None and report.disk_not_released:
+            # The standby is not to blame, and a switchover to the next one would be another outage.
+            self.stuck_why = report.why
+            raise Ended(Result.NOT_TESTED, report.why)
         if report is not None and report.verdict == "failed":
             why = report.why.removeprefix(f"{self._plan.name(node)} ")
             with suppress(CoroctlError):

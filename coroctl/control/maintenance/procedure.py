@@ -26,8 +26,9 @@ from coroctl.control.maintenance import plan, readiness, steps
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
 from coroctl.control.maintenance.succession import Succession, describe_master
 from coroctl.control.operations import OperationRequest, command_line
-from coroctl.control.preflight import FORECAST, PORT
+from coroctl.control.preflight import PORT
 from coroctl.control.reason import NOT_RECORDED
+from coroctl.control.take_back import NotTakenBack, insist_on_change
 from coroctl.errors import CoroctlError
 from coroctl.model import Stage, label
 from coroctl.model.vms import AFTER_THE_JOB
@@ -216,8 +217,9 @@ class Procedure:
         try:
             name = self.follow(lambda _situation: None, REFUSED_S).name(node)
             self.tell(f"resuming the old master {name}")
-            self._resume(node)
-        except Stopped as error:
+            resumption = OperationRequest(ChangeKind.RESUME, node)
+            insist_on_change(self.changes, resumption, _insist_not_fenced, lambda _step: None, self.clock, self.pause)
+        except (Stopped, NotTakenBack) as error:
             return f"The old master could NOT be resumed: {error}"
         self._leaving = None
         is_replaced = False
@@ -226,37 +228,9 @@ class Procedure:
             situation = self.follow(Succession(situation.snapshot, self.clock).step, TIMEOUT_S)
             is_replaced = situation.snapshot.master != node
             self.follow(partial(steps.abandon, nodeid=node), REFUSED_S)
-        advice = "" if is_replaced else "; repair the other nodes first"
+        is_own_fault = any(report.disk_not_released for report in self._step_reports)
+        advice = "" if is_replaced else f"; {'free its disk' if is_own_fault else 'repair the other nodes'} first"
         return f"{name} was resumed, and must NOT be switched off{advice}"
-
-    def _resume(self, node: NodeId) -> None:
-        """Ask until a lease holder accepts. Raises Stopped.
-
-        Only the safety checks count, since this may be the only node whose service works.
-        """
-        resumption = OperationRequest(ChangeKind.RESUME, node)
-        end = self.clock() + REFUSED_S
-        while True:
-            try:
-                found = self.changes.preflight(resumption)
-            except CoroctlError as error:
-                why = str(error)
-            else:
-                force = frozenset(check.name for check in found.checks if not check.safety)
-                why = "; ".join(check.reason for check in found.failing(force))
-                if any(check.name == PORT for check in found.checks):  # Only an operator can open that port.
-                    raise Stopped("it has been fenced")
-                if not why:
-                    if found.nothing:
-                        return
-                    needed = frozenset({FORECAST, *(check.name for check in found.failing(()))}) & force
-                    report = self.changes.carry_out(resumption._replace(force=needed), found, lambda _step: None)
-                    if report.verdict in ("ok", "failed"):
-                        return
-                    why = report.why
-            if self.clock() >= end:
-                raise Stopped(why)
-            self.pause(LOOK_S)
 
     def bring_back(
         self, node: NodeId, comeback: readiness.Comeback | None = None, *, despite_command: bool = False
@@ -380,6 +354,12 @@ class Procedure:
 
     def _advice(self, situation: Situation) -> str:  # noqa: ARG002
         return "Run the same command again to continue"
+
+
+def _insist_not_fenced(resumption: PreflightResult) -> PreflightResult:
+    if any(check.name == PORT for check in resumption.checks):  # Only an operator can open that port.
+        raise NotTakenBack("it has been fenced")
+    return resumption
 
 
 def _is_out_and_idle(node: Node) -> bool:

@@ -19,9 +19,10 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
 
 SERVER = "/etc/coroctl-lab/vmmgr.py"
 GATE = """\
-import os, time
+import os, runpy, time
 while os.path.exists("/run/hangs"): time.sleep(0.1)
 if os.path.exists("/run/fails"): raise SystemExit(1)
+runpy.run_path("/run/server", run_name="__main__")
 """
 STANDBYS = ("node2", "node3")
 MAINTENANCE = ("maintenance", "node1", "--yes")
@@ -42,7 +43,7 @@ def _standbys_hang_at_their_start(cluster):
         cluster.lab.until(lambda: not ask(cluster, *words, "--yes").returncode, 180, " ".join(words))
 
     for name in cluster.lab.names:
-        gate = f"{{ printf %s {shlex.quote(GATE)}; cat {SERVER}; }} >/run/server && cat /run/server >{SERVER}"
+        gate = f"cp {SERVER} /run/server && printf %s {shlex.quote(GATE)} >{SERVER}"
         cluster.shell(name, f"rm -f /run/hangs /run/fails; test -e /run/server || {{ {gate}; }}")
     succeed("maintenance", "--all", "--end")
     succeed("promote", "node1")
