@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.conf.cluster import unit_names
 from coroctl.errors import CoroctlError, HostError
-from coroctl.setup.hosts import ports, proof, put_back, record
+from coroctl.setup.hosts import ports, proof, put_back, record, service_ports
 from coroctl.setup.hosts.plan import new_problems
 from coroctl.setup.hosts.runner import StepFailed, Task, carry_out
 from coroctl.setup.hosts.undo import Undo
@@ -58,6 +58,8 @@ def _carry_out(plan: Plan, hosts: Sequence[Facts], progress: Progress, *, is_res
 
     def look_at_hosts() -> None:
         ports.insist_open(plan.conf.encode(), peers)
+        if closed := service_ports.check_ports(cluster, hosts, forced=plan.forced):
+            raise CoroctlError(closed)
         is_untouched = not plan.has_passed(Phase.SAVE, progress)
         if is_resumed and (problems := list(new_problems(plan, hosts, is_untouched=is_untouched))):
             raise CoroctlError(f"the ports are open, but the plan no longer fits: {plain('; '.join(problems))}")

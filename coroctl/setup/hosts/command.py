@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import sys
 from typing import TYPE_CHECKING
 
 from coroctl.conf.files import DEFAULT_FILE
 from coroctl.errors import HostError
 from coroctl.setup.answers import Refused, agreed, insist, option_of
-from coroctl.setup.hosts import packages, proof, record
+from coroctl.setup.hosts import packages, proof, record, service_ports
 from coroctl.setup.hosts.attempts import RESUME, attempt, resumable, take_apart
 from coroctl.setup.hosts.login import logins
 from coroctl.setup.hosts.plan import destinations, options_of, plan_of, with_force
@@ -103,6 +104,9 @@ def _set_up(args: Options, recipe: Recipe | None, hosts: Sequence[Facts]) -> Non
         _report_finished(args, hosts)
         return
     plan = begun or plan_of(args, recipe, hosts)
+    if not begun and (closed := service_ports.check_ports(plan.cluster, hosts, forced=args.force)):
+        print(f"coroctl: {closed}", file=sys.stderr)
+        raise Refused("nothing is changed")
     uploads = () if "step-1" in progress.marks else plan.uploads
     package = packages.package(args.package, uploads)
     resumed = ["This set-up was started earlier, and continues where it stopped."] if begun else []

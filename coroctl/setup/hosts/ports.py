@@ -48,11 +48,24 @@ class Path(NamedTuple):
     link: int
     protocol: str
     port: int
+    is_service: bool = False
 
     def packet(self, *, as_daemon: bool) -> Packet:
-        unused = secrets.choice(range(512, 1024) if self.protocol == "tcp" else range(61000, 65536))
+        is_privileged = self.protocol == "tcp" and not self.is_service
+        unused = secrets.choice(range(512, 1024) if is_privileged else range(61000, 65536))
         source, target = self.sender.addresses[self.link], self.receiver.addresses[self.link]
         return Packet(self.protocol, source, target, self.port, self.port if as_daemon else unused)
+
+
+class PacketResult(NamedTuple):
+    error: str
+    """The name of the sender's errno; empty if it has sent its datagram, or has connected."""
+    is_lost: bool
+    has_failed: bool
+
+
+def has_python(login: Login) -> bool:
+    return login.run(f"test -x {_PYTHON}").code == 0
 
 
 def insist_open(conf: bytes, peers: Sequence[Peer], newcomer: str = "") -> None:
@@ -62,15 +75,20 @@ def insist_open(conf: bytes, peers: Sequence[Peer], newcomer: str = "") -> None:
     """
     peers = [peer._replace(addresses=tuple(_numeric(name, peers) for name in peer.addresses)) for peer in peers]
     paths = list(_paths(Document.parse(conf), peers, newcomer))
-    closed = _failures(_failures(paths))
+    closed = find_failures(find_failures(paths))
     udp = [path for path in closed if path.protocol == "udp"]
     both_ways = {*udp, *(path._replace(sender=path.receiver, receiver=path.sender) for path in udp)}
-    report = "".join(f"\n{plain(line)}" for line in (*_findings(closed), *_remedies(closed)))
-    if closed != udp or _failures(_failures(both_ways, as_daemon=True), as_daemon=True):
+    report = describe_closed(closed)
+    if closed != udp or find_failures(find_failures(both_ways, as_daemon=True), as_daemon=True):
         elsewhere = "If they stay closed, check the sender's outgoing rules, the routes, and any filter in between."
         raise CoroctlError(f"ports are closed between the hosts:{report}\n{elsewhere}")
     if closed:
         print(f"Warning: the cluster can work, but these ports admit only replies, or certain source ports:{report}")
+
+
+def describe_closed(closed: Collection[Path]) -> str:
+    """Return the closed ports and the commands that open them, with a newline before each line."""
+    return "".join(f"\n{plain(line)}" for line in (*_findings(closed), *_remedies(closed)))
 
 
 def _numeric(name: str, peers: Sequence[Peer]) -> str:
@@ -94,8 +112,13 @@ def _paths(conf: Document, peers: Sequence[Peer], newcomer: str) -> Iterator[Pat
                     yield Path(sender, receiver, link, "udp", number)
 
 
-def _failures(paths: Collection[Path], *, as_daemon: bool = False) -> list[Path]:
+def find_failures(paths: Collection[Path], *, as_daemon: bool = False) -> list[Path]:
     """Send one packet on each path, and return the paths on which it fails."""
+    return [path for path, result in send_packets(paths, as_daemon=as_daemon).items() if result.has_failed]
+
+
+def send_packets(paths: Collection[Path], *, as_daemon: bool = False) -> dict[Path, PacketResult]:
+    """Send one packet on each path, and return what has become of it."""
     keys = {path: str(number) for number, path in enumerate(paths)}
     senders: dict[Login, dict[str, Packet]] = {}
     receivers: dict[Login, dict[str, Packet]] = {}
@@ -107,12 +130,13 @@ def _failures(paths: Collection[Path], *, as_daemon: bool = False) -> list[Path]
     trial = secrets.token_hex(8)
     _phase("expect", trial, receivers)
     errors, lost = _phase("send", trial, senders), _phase("collect", trial, receivers)
-    return [
-        path
-        for path, key in keys.items()
+    results = {}
+    for path, key in keys.items():
+        error = errors.get(key, "")
         # A SYN that has arrived is refused as long as no daemon listens.
-        if key in lost or (key in errors and not (errors[key] == "ECONNREFUSED" and path.receiver.login))
-    ]
+        is_expected = not error or (error == "ECONNREFUSED" and path.receiver.login is not None)
+        results[path] = PacketResult(error, key in lost, has_failed=key in lost or not is_expected)
+    return results
 
 
 def _phase(phase: str, trial: str, packets: Mapping[Login, Mapping[str, Packet]]) -> dict[str, str]:

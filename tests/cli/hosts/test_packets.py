@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from coroctl.conf.cluster import read_cluster
+from coroctl.conf.document import Document
 from coroctl.conf.virtual_ips import usable
 from coroctl.errors import CoroctlError
-from coroctl.setup.hosts import ports, taken_address
-from coroctl.setup.hosts.survey import Facts
+from coroctl.setup.hosts import ports, service_ports, taken_address
+from coroctl.setup.hosts.survey import Facts, survey
 from coroctl.sources.remote.transport.route import Route
 
 pytestmark = [pytest.mark.thorough, pytest.mark.privileged]
@@ -76,6 +78,55 @@ def test_a_firewall_that_the_daemons_would_pass_gets_a_warning(peers, rules, cap
 def test_a_node_without_a_login_must_accept_the_connection(peers):
     unreached = ports.Peer("b", ("10.0.0.2",), None)
     assert findings([peers[0], unreached]) == ["from a to b (10.0.0.2): TCP 421"]
+
+
+def check_service_ports(peers, settings="cloud_ip: 10.0.0.9", *, forced=False):
+    nodes = "".join(f"node {{\nname: {peer.name}\nring0_addr: 10.9.0.{n}\n}}\n" for n, peer in enumerate(peers, 1))
+    listener = f"corolistener {{\n{settings}\ncloud_ip_dev: eth0\n}}\n"
+    conf = f"nodelist {{\n{nodes}}}\n{listener}ihttpd {{\ncount: 2\nport0: 139\nport1: 445\n}}\n"
+    hosts = [survey(peer.login)._replace(name=peer.name) for peer in peers]
+    return service_ports.check_ports(read_cluster(Document.parse(conf.encode())), hosts, forced=forced)
+
+
+def test_service_ports_that_the_firewall_admits_pass_although_nothing_listens(peers, capsys):
+    restrict(peers[1], f"{STATEFUL}; tcp sport < 1024 drop; tcp dport != {{ 139, 445 }} drop")
+    assert not check_service_ports(peers, "cloud_ip: 10.0.0.9, fd00::9")
+    assert not capsys.readouterr().out
+
+
+@pytest.mark.parametrize("verdict", ["drop", "reject with tcp reset"])
+@pytest.mark.parametrize(("virtual_ip", "address"), [("10.0.0.9", "10.0.0.2"), ("fd00::9", "fd00::2")])
+def test_a_closed_service_port_is_named_with_the_option_that_leaves_it_out(peers, verdict, virtual_ip, address):
+    restrict(peers[1], f"tcp dport 139 {verdict}")
+    report = check_service_ports(peers, f"cloud_ip: {virtual_ip}")
+    assert [line for line in report.splitlines() if "from" in line] == [f"  from a to b ({address}): TCP 139"]
+    assert "If clients do not use 139, give --service-port 445 instead." in report
+
+
+@pytest.mark.parametrize(
+    ("rules", "settings", "forced"),
+    [
+        ("tcp dport 139 drop", "", True),
+        ("ip daddr 10.0.0.9 accept; tcp dport { 139, 445 } drop", "", False),
+        ("tcp dport { 139, 445 } drop", "node_check: /bin/true\nnode_check_passes: one", False),
+    ],
+    ids=["forced", "a rule for the virtual IP", "only clients, and no drill"],
+)
+def test_a_service_port_that_may_be_closed_on_purpose_gets_a_warning(peers, capsys, rules, settings, forced):
+    for peer in peers:
+        restrict(peer, rules)
+    assert not check_service_ports(peers, f"cloud_ip: 10.0.0.9\n{settings}", forced=forced)
+    assert "from a to b (10.0.0.2): TCP 139" in capsys.readouterr().out
+
+
+def test_a_port_that_is_forwarded_to_a_container_is_not_judged_on_the_other_host(peers):
+    container = "import socket, subprocess; s = socket.create_server(('', 8139)); subprocess.Popen(['sleep', '30'], "
+    container += "pass_fds=[s.fileno()], stdin=-3, stdout=-3, stderr=-3)"
+    forward = "table ip n { chain c { type nat hook prerouting priority -100; tcp dport 139 redirect to 8139; }; }"
+    peers[0].login.output(f'python3 -c "{container}" && nft -f -', forward.encode())
+    for peer in peers:
+        restrict(peer, "tcp dport 139 drop")
+    assert not check_service_ports(peers)
 
 
 def problems(peer, ip, *, forced=False):
