@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+import threading
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
@@ -19,8 +20,9 @@ _SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 @contextmanager
 def forward_signals(interruption: Interruption) -> Iterator[None]:
     """Turn the signals into requests to stop. A signal that is not deferred has its usual effect."""
+    numbers = _SIGNALS if threading.current_thread() is threading.main_thread() else ()  # No other may set a handler.
     # Under nohup, a hang-up must not stop the work.
-    former = {number: handler for number in _SIGNALS if (handler := signal.getsignal(number)) is not signal.SIG_IGN}
+    former = {number: handler for number in numbers if (handler := signal.getsignal(number)) is not signal.SIG_IGN}
 
     def handle_signal(number: int, _frame: FrameType | None) -> None:
         if interruption.request():

@@ -211,7 +211,7 @@ def test_the_client_is_asked_first_and_after_each_switchover_but_not_by_the_pref
 def test_nothing_moves_unless_the_first_master_passes_the_test(make, at, why):
     cluster = make()
     cluster.client_says(lambda _master: False)
-    assert cluster.run(at=at, then=cluster.drill.stop) == ("refused", "")
+    assert cluster.run(at=at, then=cluster.drill.interruption.request) == ("refused", "")
     assert why in cluster.report.why
     assert [one.node for one in cluster.world.records if one.event == "master"] == [1]
 
@@ -235,7 +235,7 @@ def test_a_failed_test_fails_the_node_which_learns_nothing_of_the_output(make, f
 def test_an_interrupted_test_blames_no_node(make):
     cluster = make()
     cluster.client_says(lambda master: master != 2)
-    assert cluster.run(2, at="the test failed", then=cluster.drill.stop) == ("unknown", "2 not-confirmed, 1 passed")
+    assert cluster.run(2, at="the test failed", then=cluster.drill.interruption.request) == ("unknown", "2 not-confirmed, 1 passed")
     assert (cluster.failures, cluster.state()) == ({1: ""}, cluster.before)
     assert Aspect.PROBES not in cluster.report.tested  # Only the first master was probed.
 
