@@ -14,7 +14,7 @@ FORCEABLE: Final = frozenset(
     """
     applied archive command configuration copies database definition device disk drops elsewhere eligible
     failback fencing forecast found hosts in-use joined lint machines maintenance manager master memory ok-to-stop
-    one-node owner pause paused port portable priorities quorum ready reason recovery rejoin releases replica
+    one-node owner pause paused port portable priorities quorum ready reason recovery rejoin release releases replica
     resources restart return setting standby stopped successor systemd unreachable
     """.split()  # noqa: SIM905
 )
