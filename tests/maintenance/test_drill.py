@@ -235,7 +235,10 @@ def test_a_failed_test_fails_the_node_which_learns_nothing_of_the_output(make, f
 def test_an_interrupted_test_blames_no_node(make):
     cluster = make()
     cluster.client_says(lambda master: master != 2)
-    assert cluster.run(2, at="the test failed", then=cluster.drill.interruption.request) == ("unknown", "2 not-confirmed, 1 passed")
+    assert cluster.run(2, at="the test failed", then=cluster.drill.interruption.request) == (
+        "unknown",
+        "2 not-confirmed, 1 passed",
+    )
     assert (cluster.failures, cluster.state()) == ({1: ""}, cluster.before)
     assert Aspect.PROBES not in cluster.report.tested  # Only the first master was probed.
 

@@ -22,6 +22,7 @@ from coroctl.tui.screens.choice import ChoiceScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen
 from coroctl.tui.screens.tasks import TasksScreen, TaskTable
+from coroctl.tui.terminal import unfinished
 from coroctl_widgets import Band, Cell, ConfirmDialog, LiveTable, Note, Row, Tone
 from coroctl_widgets.table.order import best_first
 from tests.alarms.build import NOW, SERVED, THREE, changed
@@ -220,10 +221,12 @@ def test_picture_of_a_change_under_way(snap_compare: Compare, stand: Stand, size
         await pilot.press(*"node2", "enter")
         await ends(pilot, "has stepped down")
 
-    try:
+    def end_change() -> bool:
+        stand.operator.may_end.set()
+        return False
+
+    with unfinished.work(end_change):  # The console exits once the picture is taken, and waits for the change.
         assert snap_compare(stand.console(), terminal_size=size, run_before=play)
-    finally:
-        stand.operator.may_end.set()  # for the thread: the picture is taken
 
 
 @pytest.mark.parametrize("size", SIZES)
