@@ -55,8 +55,8 @@ def test_a_rolling_update_is_not_stopped_by_the_difference_that_it_makes(make_la
     """The command lasts until the updated node would have warned, and the update adds a mount."""
     lab = make_lab(replace(PAIR, nodes=3, witness=False, ssh=True))
     wait_check(lab, "node1", 0, "node1 serves")
-    for name in lab.names:
-        lab.path(name, "/root/update").write_text(f"echo >> {SCRIPT}\n{_ADD_MOUNT}sleep 35\n")
+    update = f"echo >> {SCRIPT}\n{_ADD_MOUNT}sleep 35\n"
+    run_script(lab, f"cat > /root/update <<'END'\n{update}END", *lab.names)
     words = ["--host", "node2", "maintenance", "--all", "--no-reboot", "--yes"]
     words += ["--run", '$COROCTL_SSH "$COROCTL_NODE" sh -e /root/update']
     subprocess.run(command("coroctl", *words), env=os.environ | {"COROCTL_SSH": ssh.command(lab.plan)}, check=True)
@@ -78,15 +78,18 @@ def test_a_rolling_update_is_not_stopped_by_the_difference_that_it_makes(make_la
 )
 def test_a_fresh_set_up_differs_only_in_the_file_that_was_edited(make_lab, service, file):
     """The edit shows when the hosts have compared. It must be all that they ever report, in either role."""
-    lab = make_lab(replace(PAIR, service=service))
-    wait_check(lab, "witness", 0)
+    has_replicas = service == "postgresql-replicated"  # With two copies, it is always at risk.
+    lab = make_lab(replace(PAIR, service=service, nodes=3 if has_replicas else 2, witness=not has_replicas))
+    wait_check(lab, "node1", 0)
     run_script(lab, f"echo >> $(ls {file}); systemctl daemon-reload", "node2")
     name = file.rpartition("/")[2]
     for master, standby in (("node1", "node2"), ("node2", "node1")):
-        lab.run("witness", "coroctl", "promote", master, "--yes", timeout_s=180)
-        wait_check(lab, "witness", 1, f"{standby}: differs from the master", name)
-    run_script(lab, f"echo >> $(ls {file}); systemctl daemon-reload", "node1")
-    wait_check(lab, "witness", 0)
+        lab.run("node1", "coroctl", "promote", master, "--yes", timeout_s=180)
+        wait_check(lab, "node1", 1, f"{standby}: differs from the master", name)
+    run_script(
+        lab, f"echo >> $(ls {file}); systemctl daemon-reload", *(["node1", "node3"] if has_replicas else ["node1"])
+    )
+    wait_check(lab, "node1", 0)
     assert [line for line in logged_differences(lab) if name not in line] == []
 
 
