@@ -59,7 +59,7 @@ def sentence(master: Trait, own: Trait) -> str:
         case Kind.HOOK:
             fault, remedy = ("is missing", "copy it") if own.state is State.MISSING else ("cannot run", _RUNNABLE)
             return f"{hooks.FOLDER / own.subject} {fault}, while the master can run it; {remedy}"
-        case _:
+        case _:  # a port; the kinds of the service are no traits
             remedy = "allow it in the firewall (also outbound on the other hosts)"
             return f"port {own.subject} is filtered, while it is open on the master; {remedy}"
 

@@ -47,7 +47,7 @@ def _describe(mismatch: Mismatch, master: str) -> tuple[str, ...]:
     if part.kind in (Kind.USER, Kind.GROUP):
         return _describe_account(mismatch)
     if theirs is None:
-        return f"its service has {name}, which the master's lacks", f"remove it, or add it on {master}"
+        return f"its service has {name}, which the master's lacks", f"copy it to {master}, or remove it"
     if ours is None:
         return f"its service lacks {name}", f"copy it from {master}, or remove it there"
     if part.is_program:
