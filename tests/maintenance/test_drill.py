@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from coroctl.changes import LARGEST_PRIO, ChangeKind
 from coroctl.cli.change import report_lines
+from coroctl.control.change import Report
 from coroctl.control.drill.plan import excuse, priorities
 from coroctl.control.drill.procedure import Drill
 from coroctl.control.drill.values import TEST_FAILED, Aspect, ClientResult, Probe
@@ -150,6 +153,22 @@ def test_a_lost_terminal_puts_everything_back(make, at, rows):
     assert cluster.run(at=at, then=hang_up)[1] == rows
     assert cluster.state() == cluster.before
     assert not any(cluster.failures.values())
+
+
+def test_a_master_that_cannot_unmount_its_disk_ends_the_drill_and_no_standby_is_blamed(make):
+    cluster = make()
+    promotions = []
+
+    def take_back(operation, _preflight, _on_step):
+        promotions.append(operation.node)
+        new_version = OperationRequest(ChangeKind.PRIORITY, 3, 11)
+        cluster.carry_out(new_version, cluster.preflight(new_version), print)
+        cluster.drill.changes = cluster
+        return Report("failed", "node1 is stuck", "", (), 13, about_master=True, disk_not_released=True)
+
+    cluster.drill.changes = SimpleNamespace(preflight=cluster.preflight, carry_out=take_back)
+    assert cluster.run() == ("unknown", "2 not-tested, 3 not-tested, 1 passed")
+    assert (promotions, cluster.failures) == ([2], {1: ""})
 
 
 def test_a_standby_that_loses_power_as_master_fails(make):
