@@ -44,7 +44,7 @@ LOOK_AGAIN_S = 0.5
 ANSWER_S = 5.0
 """How long a completed switchover waits for the service's first answer, in order to show the downtime."""
 STUCK_S = 3.0
-"""How long the former master must report a disk that it cannot unmount. It waits only for a shared one."""
+"""How long the former master must report a disk that it cannot unmount. Unless that is shared, it moves on."""
 ATTEMPTS = 3
 """How often a preflight is requested if its forecast is late. The daemon goes on computing it meanwhile."""
 MOVED_ON = "changed since you looked"

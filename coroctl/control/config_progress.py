@@ -96,8 +96,8 @@ class ConfigProgress:
         return "" if self._role is None else self._role.unreleased_disk()
 
     def vacancy_s(self) -> float:
-        """Return how long the change may take because the role is being handed over; 0 while there is a master."""
-        if self._role is None or self._role.status.snapshot.master is not None:
+        """Return how long the change may take because the role is being handed over; 0 while a master serves."""
+        if self._role is None or (self._role.status.snapshot.master is not None and not self._role.is_stopping):
             return 0.0
         return self._role.handover.limit_s
 

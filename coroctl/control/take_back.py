@@ -5,8 +5,9 @@ These are ordinary changes, so the daemons guard the lease and the disk as alway
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from coroctl.changes import ChangeKind
 from coroctl.control.operations import OperationRequest
@@ -37,7 +38,8 @@ def may_take_back(operation: OperationRequest, preflight: PreflightResult) -> bo
     return operation.action in (ChangeKind.PROMOTE, ChangeKind.PRIORITY) and preflight.may_move
 
 
-class Reversal(NamedTuple):
+@dataclass(frozen=True)
+class Reversal:
     """The way back from a `promote` or a `priority` whose old master cannot unmount its disk."""
 
     changes: Changes

@@ -109,4 +109,5 @@ def test_a_master_that_stops_slowly_is_not_said_to_serve_or_to_wait_for_a_replic
     stopping = status_of(seen_at(cluster, 3, Work("switchover", NodeId(2))))
     assert not any("replica" in line for line in progress.take(stopping))
     assert progress.missing() == "node2 is not master yet (node1 is still stopping its service)"
+    assert progress.vacancy_s() == 70, "a slow stop may yet end on a disk that cannot be unmounted"
     assert (progress.about_master(), stopping.mastership.switchover_waits_for) == (False, None)
