@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.peers.tcp_protocol import About, PullError
 from coroctl.daemon.preflight.inputs import DiskUse
-from coroctl.daemon.service import disk_users
+from coroctl.daemon.service import disk_users, guard
 from coroctl.daemon.service.systemctl import ServiceError
 from coroctl.words import listed, plain
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from coroctl.daemon.facts import Observed
     from coroctl.daemon.master import Master
+    from coroctl.daemon.service.scan_processes import Process
     from coroctl.model import NodeId
 
 SEARCH_S = 3.0
@@ -45,15 +49,15 @@ async def look_up(master: Master) -> DiskUse:
         return DiskUse(why=str(error))
     except TimeoutError:
         return DiskUse(why=f"the search took more than {SEARCH_S:g} s")
-    outsiders = {
-        user: where
-        for where, users in found.items()
-        for user in users
-        if not disk_users.belongs_to(user, service.units)
-    }
+    outsiders = {user: where for where, users in found.items() for user in users if _outlasts(user, service.units)}
     return DiskUse(
         mounts=plain(listed(dict.fromkeys(outsiders.values()))),
         ended=disk_users.describe((user for user in outsiders if not disk_users.is_spared(user)), _NAMED),
         spared=disk_users.describe(filter(disk_users.is_spared, outsiders), _NAMED),
         waits=not master.may_end_disk_users(),
     )
+
+
+def _outlasts(user: Process, members: Sequence[str]) -> bool:
+    """Return False if the process ends with the service: it is a member's, or a child that probes for this daemon."""
+    return user.pid == os.getpid() or not disk_users.belongs_to(user, (*members, guard.DAEMON))

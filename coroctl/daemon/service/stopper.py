@@ -76,7 +76,10 @@ class Stopper:
                 return True
             if is_mount(name) and units[name]:
                 if obstacle := await self._unmount_disk(name, unit):
-                    await self._handle_busy_disk(name, obstacle, wanted, eviction)
+                    self._report_busy_disk(name, obstacle, is_patient=eviction is not None)
+                    # A member that is still stopping may be saving its data, and has service_stop_s for that.
+                    if eviction is not None and not processes(names[: names.index(name)]):
+                        await self._end_users(name, wanted, eviction)
                     await asyncio.sleep(_STOP_AGAIN_S)
                     return False  # The units before it may provide the device.
             elif is_mount(name):
@@ -106,15 +109,14 @@ class Stopper:
         self._disks.pop(name, None)
         return ""
 
-    async def _handle_busy_disk(
-        self, name: str, obstacle: str, wanted: Callable[[], bool], eviction: Eviction | None
-    ) -> None:
-        """End the disk's users (U1), and report the obstacle if that does not help."""
+    def _report_busy_disk(self, name: str, obstacle: str, *, is_patient: bool) -> None:
         now = time.monotonic()
-        if eviction is None or now >= self._busy_since.setdefault(name, now) + EVICTION_S:
+        if not is_patient or now >= self._busy_since.setdefault(name, now) + EVICTION_S:
             self._is_stuck(name, obstacle)
-        # While umount runs, the disk is slow rather than busy, and no signal would help.
-        if eviction is not None and (disk := self.disks.get(name)) and not await is_unmounting(name):
+
+    async def _end_users(self, name: str, wanted: Callable[[], bool], eviction: Eviction) -> None:
+        # While umount runs, the disk is slow rather than busy, and no signal would help (U1).
+        if (disk := self.disks.get(name)) and not await is_unmounting(name):
             await eviction.end_users(disk, wanted)
 
     async def _unmount(self, name: str, unit: Unit, *, force: bool) -> None:

@@ -67,6 +67,19 @@ async def test_a_unit_that_requires_the_mount_and_never_stops_has_only_the_servi
     assert is_dead(MOUNT)
 
 
+async def test_a_member_that_still_runs_is_not_ended_before_its_time(service, units, monkeypatch):
+    monkeypatch.setattr(stopper, "EVICTION_S", 2)
+    units.write({UNIT: f"[Unit]\nRefuseManualStop=yes\n{IN_THE_DISK}"})
+    await service.start(0, 60)
+    [pid] = guard.processes(UNIT)
+    await until(lambda: Path(f"/proc/{pid}/comm").read_text() == "sleep\n")
+    stopping = asyncio.create_task(service.stop(100))
+    await until(lambda: any("cannot be unmounted" in problem.text for problem in service.problems()))
+    assert (guard.processes(UNIT), units.owner.notes) == ({pid}, [])
+    guard.kill_group(UNIT)
+    await stopping
+
+
 async def test_a_busy_mount_below_the_disk_is_freed_and_unmounted(service, units):
     units.write({USER: IN_THE_DISK.replace("/srv/t1", "/srv/t1/below"), "srv-t1-below.mount": TMPFS.format("t1/below")})
     await service.start(0, 60)
