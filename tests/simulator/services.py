@@ -101,7 +101,7 @@ class Services(services.Services):
         elif self.mounted and timeline.now < self.busy_until:
             if action.step is Step.KILL_SERVICE:
                 self.sim_node.deliver_to(incarnation, Killed())
-            else:
+            elif self.was_told_to_stop:
                 self.kill_service()
             self.stuck_steps.add((incarnation, action.number))
             timeline.after(EVICTION_US, self.report_stuck_disk, incarnation, action)
