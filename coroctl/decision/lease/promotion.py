@@ -134,10 +134,16 @@ def finish(ctx: StepContext) -> None:
             over(ctx, Alarm.SERVICE)
             log(ctx, LogEvent.SERVICE_BACK)
         return
-    restoring = tuple(one for one in role_change.cleaning if one[0] is Step.RESTORE_DEAD_MAN)
     # A slow stop must not use up the wait after a failure, or this holder would be promoted again at once.
     failed_at = ctx.now if role_change.failed_at and role_change.has_resources else role_change.failed_at
-    ctx.role_change = RoleChange(failures=role_change.failures, failed_at=failed_at, cleaning=restoring)
+    # A restarted holder may still be cleaning up after its former run. The release must wait for that unmount (L12).
+    ctx.role_change = RoleChange(
+        failures=role_change.failures,
+        failed_at=failed_at,
+        cleaning=role_change.cleaning,
+        killed=role_change.killed,
+        guard_until=0 if role_change.has_resources else role_change.guard_until,
+    )
     ctx.dead_man = DeadMan()
     over(ctx, Alarm.NOT_ENDED)
     if role_change.has_resources:
