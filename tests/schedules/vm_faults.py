@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from tests.simulator import Cluster
-    from tests.simulator.hypervisor import Hypervisor
+    from tests.simulator.hypervisor import Arrival, Hypervisor
     from tests.simulator.vm_core import VmCore
 
 
@@ -179,20 +179,21 @@ def arrives(cluster: Cluster, fault: Fault) -> None:
             continue
         cluster.checker.guests.migrates(name)
         vm = sim_vm(name, Seen.PAUSED)
-        here.begin_arrival(vm._replace(domain=vm.domain._replace(arriving=True)))
+        arrival = here.begin_arrival(vm._replace(domain=vm.domain._replace(arriving=True)))
         if fault.us:
-            cluster.timeline.after(fault.us, here.abandon_arrival, name)
+            cluster.timeline.after(fault.us, here.abandon_arrival, arrival)
         else:
-            cluster.timeline.after(COPY_US, switch_over, cluster, here, name)
+            cluster.timeline.after(COPY_US, switch_over, cluster, here, arrival)
 
 
-def switch_over(cluster: Cluster, target: Hypervisor, name: str) -> None:
+def switch_over(cluster: Cluster, target: Hypervisor, arrival: Arrival) -> None:
     """End a migration by virsh: the VM is off on its source, and runs on the target at once."""
+    name = arrival.name
     hypervisors = (sim_node.vm_core.hypervisor for sim_node in cluster.sim_nodes.values())
     running = (one for one in hypervisors if one.runs(name) and not one.has_renamed(name))
     source = next((one for one in running if name not in one.leaving), None)
-    if source is None or source.is_away or target.is_away or not target.is_live(name):
-        target.abandon_arrival(name)
+    if source is None or source.is_away or target.is_away or not target.awaits(arrival):
+        target.abandon_arrival(arrival)
         return
     vm = source.all[name]
     # The driver goes on showing a transient VM that has left, like one that is defined.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from coroctl.decision.vms.actions import VmCommand
@@ -25,6 +26,15 @@ LEFT_US = 20 * MS
 FROZEN_US = 50 * MS
 
 
+@dataclass(eq=False)
+class Arrival:
+    """One migration of a VM to a node, by the daemon or by virsh."""
+
+    name: str
+    definition: SimVm | None
+    """What the node had of the VM before."""
+
+
 class Hypervisor(SimHypervisor):
     """All VMs of a node. The checker hears when one runs or rests."""
 
@@ -39,8 +49,8 @@ class Hypervisor(SimHypervisor):
         self.migration_faults: set[MigrationFault] = set()
         self.leaving: dict[str, Migration] = {}
         self.arriving: dict[str, Migration] = {}
-        self.defined_before: dict[str, SimVm] = {}
-        """The definitions that were here when their VMs began to arrive."""
+        self.arrivals: dict[str, Arrival] = {}
+        """The newest migration of each VM to this node."""
         self.withdrawn: list[Command] = []
         """The stops that a pause has interrupted."""
         self.is_away = False
@@ -110,7 +120,6 @@ class Hypervisor(SimHypervisor):
 
     def drop(self, name: str) -> None:
         self.rests(name)
-        self.defined_before.pop(name, None)
         super().drop(name)
 
     def command(self, action: Command) -> None:
@@ -205,20 +214,25 @@ class Hypervisor(SimHypervisor):
         """Remove a VM that has not arrived completely."""
         if self.arriving.get(migration.name) is migration:
             del self.arriving[migration.name]
-            self.abandon_arrival(migration.name)
+            self.abandon_arrival(migration.arrival)
 
-    def begin_arrival(self, vm: SimVm) -> None:
+    def begin_arrival(self, vm: SimVm) -> Arrival:
         """Create the paused process into which a migration copies a VM."""
         name = vm.domain.name
-        self.defined_before.pop(name, None)
-        if name in self.all:
-            self.defined_before[name] = self.all[name]
+        self.arrivals[name] = Arrival(name, self.all.get(name))
         self.put(vm)
+        return self.arrivals[name]
 
-    def abandon_arrival(self, name: str) -> None:
+    def awaits(self, arrival: Arrival) -> bool:
+        """Return whether the process that was created for this migration is still there, and incomplete."""
+        is_newest = self.arrivals.get(arrival.name) is arrival
+        return is_newest and self.is_live(arrival.name) and self.all[arrival.name].domain.arriving
+
+    def abandon_arrival(self, arrival: Arrival) -> None:
         """End the process of a migration that has failed. As in libvirt, a definition that was here before stays."""
-        definition = self.defined_before.pop(name, None)
-        if definition is None:
-            self.drop(name)
+        if not self.awaits(arrival):
+            return
+        if arrival.definition is None:
+            self.drop(arrival.name)
         else:
-            self.put(definition)
+            self.put(arrival.definition)

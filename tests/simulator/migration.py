@@ -17,7 +17,7 @@ from coroctl.sim.clock import MS, SECOND
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.actions import Command
-    from tests.simulator.hypervisor import Hypervisor
+    from tests.simulator.hypervisor import Arrival, Hypervisor
 
 COPY_US = 400 * MS
 STEP_US = 50 * MS
@@ -49,6 +49,7 @@ class Migration:
         target = source.sim_node.cluster.sim_nodes.get(action.vm.to)
         self.target = target.vm_core.hypervisor if target is not None else None
         self.target_boots = target.boots if target is not None else 0
+        self.arrival: Arrival | None = None
         self.left_us = COPY_US
         self.silent_us = 0
         self.aborted = self.ran = False
@@ -102,7 +103,7 @@ class Migration:
             self.left_us += self.source.slow.get(self.action.command, 0)
             domain = Domain(self.name, here.domain.uuid, Seen.PAUSED, arriving=True)
             self.target.arriving[self.name] = self
-            self.target.begin_arrival(here._replace(domain=domain, copied_at=0))
+            self.arrival = self.target.begin_arrival(here._replace(domain=domain, copied_at=0))
             self.timeline.after(STEP_US, self.copy)
 
     def copy(self) -> None:
@@ -140,7 +141,7 @@ class Migration:
         """Finish: complete the copy as soon as the target can be reached, or give up."""
         if self.source_gone:
             self.drop_copy()
-        elif self.target is None or self.target_gone or self.is_silent():
+        elif self.target is None or self.target_gone or self.is_silent() or not self.target.awaits(self.arrival):
             self.drop_copy()
             self.go_back()
         elif self.source.sim_node.all_frozen or not self.connected():
