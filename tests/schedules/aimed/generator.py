@@ -98,6 +98,8 @@ def set_up(director: Director) -> None:
             for name in vm_schedule.names(node):
                 director.wait(200 * MS)
                 director.ask("MACHINE_ADOPT", node, name)
+        if director.chance(0.2) and not stories.has_older_nodes(director):
+            stories.rebuilt_vm(director)
         if director.chance(0.5):
             stories.ordinary_day(director)
 

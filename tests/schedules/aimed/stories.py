@@ -408,6 +408,26 @@ def ordinary_day(run: Director) -> None:
         run.wait(run.seconds(0, 1))
 
 
+def rebuilt_vm(run: Director) -> None:
+    """Delete a VM, build another under its name, and adopt that (M12). Nothing fails meanwhile, as M12 requires.
+
+    The VM is one of its own, because the other stories know a VM by the UUID that follows from its name.
+    """
+    name = "rebuilt"
+    first = run.random.choice(run.hosts)
+    second = run.random.choice(run.hosts)
+    run.do(Kind.DEFINE_VM, first, 0, name)
+    run.wait(200 * MS)
+    run.ask("MACHINE_ADOPT", first, name)
+    run.wait(SECOND)
+    run.do(Kind.VIRSH_UNDEFINE, first, 0, name)
+    run.do(Kind.VM_GONE, first, 0, name, after=run.seconds(0.1, 1))
+    run.do(Kind.REBUILD, second, 0, name, after=run.seconds(1.1, 2))
+    run.wait(3 * SECOND)
+    run.ask("MACHINE_ADOPT", second, name)
+    run.wait(SECOND)
+
+
 def cut_after_grant(run: Director) -> None:
     """Cut the master or the new owner off for a moment, before the others have heard of a grant."""
 
