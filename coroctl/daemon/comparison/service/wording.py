@@ -57,7 +57,8 @@ def _describe(mismatch: Mismatch, master: str) -> tuple[str, ...]:
     )
     short = f"compare it with the file on {master}"
     if all(map(_PLAIN.fullmatch, (master, theirs.path, ours.path))):
-        return fact, f"compare it there with `ssh {master} cat {theirs.path} | diff - {ours.path}`", short
+        # No pipe: the output of `check` cannot have that character.
+        return fact, f"compare it there with `diff <(ssh {master} cat {theirs.path}) {ours.path}`", short
     return fact, short
 
 

@@ -63,7 +63,7 @@ def test_the_warning_says_how_to_compare_and_events_always_do(pair):
     pair.standby.write(CONF, "")
     assert "; compare it " in pair.compare()
     [(_, text)] = pair.standby.events
-    assert text.endswith(f"`ssh node1 cat {pair.place}/{CONF} | diff - {pair.place}/{CONF}`")
+    assert text.endswith(f"`diff <(ssh node1 cat {pair.place}/{CONF}) {pair.place}/{CONF}`")
 
 
 @pytest.mark.parametrize("name", ["a.conf", "a b,c#{}%41", "`id`\x1b\n", "größe", "\udcff"])
