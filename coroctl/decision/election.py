@@ -384,7 +384,9 @@ def take_back(ctx: StepContext) -> None:
     if needs_new_lease or ctx.instance.stopping or ctx.last_resort.reason is not None:
         return
     survey = survey_peers(ctx)
-    if survey.eligibility is Eligibility.MASTER and survey.best == ctx.instance.node and not role_change.cleaning:
+    is_best = survey.eligibility is Eligibility.MASTER and survey.best == ctx.instance.node
+    # Without quorum, corosync lists no rival, so this node would be the best by default.
+    if is_best and not survey.quorum_lost and not role_change.cleaning:
         log(ctx, LogEvent.TAKEN_BACK)
         ctx.claim = ctx.claim._replace(handed_to=NOBODY, clean=False, forced=NOBODY)
         promotion.promote_again(ctx)
