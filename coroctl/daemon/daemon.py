@@ -57,7 +57,7 @@ from coroctl.daemon.service.client_traffic import ClientWatch
 from coroctl.daemon.service.node_check import NodeCheck, Wanted
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
-from coroctl.daemon.state.runtime_file import read_run
+from coroctl.daemon.state.runtime_file import has_own_vote, read_run
 from coroctl.daemon.status.own_links import OwnLinks
 from coroctl.daemon.status.planned_work import PlannedWork
 from coroctl.daemon.status.recent_history import RecentHistory
@@ -145,7 +145,17 @@ class Daemon:
         self.work = PlannedWork(vm_core_loop.is_moving)
         self.guard = GuardLink(paths.guard)
         config = manager_conf_watch.at_start(master_config_in(ready.loaded.cluster, node), paths.run_file)
-        self.master = Master(config, post_event, paths.run_file, self.guard, note, vm_core_loop.carry_out, self._tasks)
+        had_lease = has_own_vote(paths.run_file, node)
+        self.master = Master(
+            config,
+            post_event,
+            paths.run_file,
+            self.guard,
+            note,
+            vm_core_loop.carry_out,
+            self._tasks,
+            had_lease=had_lease,
+        )
         self.client_probe = ClientProbe(self._tasks, self._probed, post_event)
         self._client_watch = ClientWatch(self._tasks, post_event, self._node_addresses, self._is_service_restarting)
         self.service_network = ServiceNetworkWatch(node, post_event, note, self.client_probe.hurry)

@@ -52,7 +52,11 @@ class Master:
         note: Note,
         vms: Callable[[Step], Awaitable[None]],
         tasks: Tasks,
+        *,
+        had_lease: bool = False,
     ) -> None:
+        """`had_lease`: the last vote of the daemon's previous run was for its own lease."""
+        self._had_lease = had_lease
         self._make = partial(
             master_resources.make,
             post_event=post_event,
@@ -121,7 +125,7 @@ class Master:
 
     def _service(self, name: str, former: GuardFacts) -> ServiceSet:
         """Return a service that also ends the units of the previous run, be they members or not."""
-        return ServiceSet(name, self, former.units, shared_disk=former.shared_disk)
+        return ServiceSet(name, self, former.units, shared_disk=former.shared_disk, had_lease=self._had_lease)
 
     async def keep_units(self) -> None:
         """Hold the service's members back, and go on doing so in a task. Takes as long as systemd does."""

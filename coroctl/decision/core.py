@@ -314,7 +314,8 @@ def resume(ctx: StepContext, start: Start, record: PersistentState) -> None:
         service_from=ctx.now + start.settings.service_kill_us,
         resumed=True,
     )
-    if not start.quorate:
+    # A node that does not serve has nothing to keep, and must not begin to serve without quorum.
+    if start.serving and not start.quorate:
         quorum.assume_restart(ctx)
     # The guard stays armed for the former run until echoes of this one prolong the lease.
     ctx.role_change = RoleChange(

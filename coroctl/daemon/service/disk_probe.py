@@ -16,6 +16,9 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.service.disk_users import SharedMount
 
+NEW_PATH_S = 10.0
+"""Seconds that a serving master gives a failing device. multipathd looks for a path that has returned every 5 s."""
+
 
 class DiskProbe:
     """Runs at most one child at a time, even if a killed one still waits in the kernel."""
@@ -23,10 +26,12 @@ class DiskProbe:
     def __init__(self) -> None:
         self._is_free = asyncio.Lock()
 
-    async def find_failure(self, disks: Sequence[SharedMount], timeout_s: float | None) -> str | None:
+    async def find_failure(
+        self, disks: Sequence[SharedMount], timeout_s: float | None, patience_s: float = 0
+    ) -> str | None:
         """Return which mounted disk has failed, "" if none has, and None if that is not known.
 
-        The child is killed if the time is up, or the call is cancelled.
+        A device has `patience_s` to recover. The child is killed if the time is up, or the call is cancelled.
         """
         table = (await on_thread("mounts", mounts.by_mount_point)).values() if disks else ()
         # Any mount of a disk will do, since its unit's own may be gone while a bind mount is left.
@@ -35,20 +40,20 @@ class DiskProbe:
             return ""
         try:
             async with asyncio.timeout(timeout_s):
-                code, output = await self._run(list(found.values()))
+                code, output = await self._run(list(found.values()), patience_s)
         except (TimeoutError, OSError):
             return None
         if code:
             return None
         return f"the disk of {list(found)[int(output)]} has failed: input/output error" if output else ""
 
-    async def _run(self, probed: Sequence[mounts.Mount]) -> tuple[int, bytes]:
+    async def _run(self, probed: Sequence[mounts.Mount], patience_s: float) -> tuple[int, bytes]:
         words = [word for mount in probed for word in (mount.where, mount.source, mount.device)]
         loop = asyncio.get_running_loop()
         ended: asyncio.Future[None] = loop.create_future()
         ended.add_done_callback(lambda _: self._is_free.release())
         await self._is_free.acquire()
-        program = Program((sys.executable, "-IS", read_disk.__file__, *words), {}, urgent=False)
+        program = Program((sys.executable, "-IS", read_disk.__file__, str(patience_s), *words), {}, urgent=False)
         child = Child(program, partial(on_loop, loop, ended.set_result, None))
         try:
             await asyncio.shield(ended)

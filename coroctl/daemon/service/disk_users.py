@@ -22,7 +22,9 @@ if TYPE_CHECKING:
 SEARCH_S = 20.0
 _SPARED_PROGRAMS = re.compile(
     r"corosync(-qdevice|-qnetd)?|sshd(-session|-auth)?|qemu-(system-.*|kvm)|kvm|corolistener|coroctl(\.pyz)?"
+    r"|virtlockd|virtlogd|sanlock"
 )
+"""The last three hold the locks and logs of running VMs."""
 _SPARED_GROUPS = re.compile(
     r"/((corosync|corolistener|coroctl)(-[^/]+)?\.service|[^/]+\.mount|machine-qemu[^/]+|[^/]+\.libvirt-qemu)(/|$)"
 )

@@ -6,6 +6,7 @@ in use. The functions block.
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 import stat
@@ -53,8 +54,7 @@ def of_unit(unit: Unit) -> Mount | None:
         return mounted[-1]
     with suppress(OSError):
         if stat.S_ISBLK((found := source(unit.What).stat()).st_mode):
-            device = f"{os.major(found.st_rdev)}:{os.minor(found.st_rdev)}"
-            return Mount(device, PurePosixPath("/"), source=str(source(unit.What)))
+            return Mount(_device_number(found), PurePosixPath("/"), source=str(source(unit.What)))
     return None
 
 
@@ -65,6 +65,27 @@ def still_mounted(disks: Collection[Mount]) -> str:
             if any(map(mount.is_part_of, disks)):
                 return f"at {mount.where}" + ("" if pid == "1" else f" in the mount namespace of process {pid}")
     return ""
+
+
+def is_still_open(disk: Mount) -> bool:
+    """Return True if the kernel still uses the device of a disk that was mounted here, and is mounted nowhere now.
+
+    A file system outlives its last mount point after `umount -l`, and below an overlay. It holds its device exclusively.
+    """
+    # If only a part of the file system was the service's, the rest may be in use for good reasons.
+    if not disk.where or disk.root != PurePosixPath("/"):
+        return False
+    try:
+        status = Path(disk.source).stat()
+        if stat.S_ISBLK(status.st_mode) and _device_number(status) == disk.device:
+            os.close(os.open(disk.source, os.O_RDONLY | os.O_EXCL | os.O_NONBLOCK))
+    except OSError as error:
+        return error.errno == errno.EBUSY
+    return False
+
+
+def _device_number(status: os.stat_result) -> str:
+    return f"{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}"
 
 
 def removed_with(disk: Mount, places: Collection[str]) -> set[int]:

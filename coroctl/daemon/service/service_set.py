@@ -66,8 +66,10 @@ class Limits(NamedTuple):
 class ServiceSet:
     """One service. Calls may overlap: `stop` and `kill` end a start that is under way."""
 
-    def __init__(self, name: str, owner: Owner, units: Iterable[str] = (), *, shared_disk: bool = False) -> None:
-        """`name` is the configured text. `units` and `shared_disk` are what a previous run of the daemon knew."""
+    def __init__(
+        self, name: str, owner: Owner, units: Iterable[str] = (), *, shared_disk: bool = False, had_lease: bool = False
+    ) -> None:
+        """`name` is the configured text. `units`, `shared_disk` and `had_lease` describe the daemon's previous run."""
         self.name = name
         self.found = Members()
         self._owner = owner
@@ -83,7 +85,7 @@ class ServiceSet:
         self._stopper = Stopper(owner.stuck)
         self._eviction = Eviction(owner)
         self._disk_probe = DiskProbe()
-        self._had_disk = shared_disk
+        self._had_disk = shared_disk and had_lease
         """Whether a previous run of the daemon may have mounted a shared disk."""
         self._settled = SettledUnits()
         self._needs_reload = False
@@ -112,9 +114,9 @@ class ServiceSet:
         """The shared disks that may be mounted."""
         return list(self._stopper.disks.values())
 
-    async def find_disk_failure(self, timeout_s: float | None = _PROBE_S) -> str | None:
+    async def find_disk_failure(self, timeout_s: float | None = _PROBE_S, patience_s: float = 0) -> str | None:
         """Return which shared disk has failed (U3), "" if none has, and None if that is not known."""
-        return await self._disk_probe.find_failure(self.disks, timeout_s)
+        return await self._disk_probe.find_failure(self.disks, timeout_s, patience_s)
 
     @property
     def is_stale(self) -> bool:

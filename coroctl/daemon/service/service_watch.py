@@ -22,6 +22,7 @@ from coroctl.daemon.programs import hooks
 from coroctl.daemon.programs.left_behind import LeftBehind
 from coroctl.daemon.service import listeners
 from coroctl.daemon.service.checks import Check, Outcome
+from coroctl.daemon.service.disk_probe import NEW_PATH_S
 from coroctl.daemon.service.restarts import Phase
 from coroctl.daemon.service.systemctl import ServiceError, is_shutting_down
 from coroctl.daemon.service.unit_watch import UnitWatch, until_failed
@@ -231,7 +232,7 @@ class ServiceWatch:
         """Probe the shared disks (U3). A file server keeps its port open when its disk has failed."""
         while True:
             await asyncio.sleep(EVERY_S)
-            if why := await self._service.find_disk_failure(timeout_s=None):
+            if why := await self._service.find_disk_failure(timeout_s=None, patience_s=NEW_PATH_S):
                 await self._report(why)
 
     def _overdue(self) -> str:

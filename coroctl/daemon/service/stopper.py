@@ -104,6 +104,8 @@ class Stopper:
             return f"{name} is not unmounted: umount still waits for the disk"
         if place := await on_thread("mounts", lambda: mounts.still_mounted(disks)):
             return f"the disk of {name} is still mounted {place}"
+        if await on_thread("mounts", lambda: any(map(mounts.is_still_open, disks))):
+            return f"the disk of {name} is still in use without a mount point, as after umount -l or below an overlay"
         self.stuck.pop(name, None)
         self._busy_since.pop(name, None)
         self._disks.pop(name, None)

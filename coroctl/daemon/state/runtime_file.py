@@ -103,6 +103,12 @@ def read_run(path: Path) -> RuntimeState | None:
         return None
 
 
+def has_own_vote(path: Path, node: int) -> bool:
+    """Return True if this boot's last daemon has last voted for a lease of its own node, and so may have been master."""
+    run = read_run(path)
+    return run is not None and run.vote is not None and run.vote.node == node
+
+
 def read_facts(path: Path) -> GuardFacts:
     try:
         document = _document(path)

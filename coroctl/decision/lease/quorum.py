@@ -41,9 +41,9 @@ def note_membership(ctx: StepContext, report: Membership) -> None:
 
 
 def assume_restart(ctx: StepContext) -> None:
-    """Begin the grace for a daemon that resumes its lease and finds no quorum: an upgrade may restart both programs."""
+    """Begin the grace for a master that resumes its lease and finds no quorum: an upgrade may restart both programs."""
     environment = ctx.environment
-    # Who the members were is not known, and a node that is not listed can be fenced.
+    # Who the members were is not known, and a change of the file waits only for members.
     everybody = frozenset(member.node for member in ctx.files.settings.members)
     ctx.environment = environment._replace(
         members=everybody, quorate=True, gone_at=ctx.now, withheld_members=environment.members

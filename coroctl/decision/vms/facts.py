@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.lease.former_holders import waited_for_here
-from coroctl.decision.lease.quorum import is_quorum_lost
+from coroctl.decision.lease.quorum import is_in_grace, is_quorum_lost
 from coroctl.decision.lease_types import NOBODY, LeaseId, LeaseState, MessageId
 from coroctl.decision.state import StepContext
 from coroctl.decision.vms.types import EMPTY, VmStatus
@@ -98,6 +98,8 @@ class Facts(NamedTuple):
     """This node is suspended by an operator, or fenced by storage, whether or not it has quorum."""
     is_coordinator: bool = False
     """This node holds a valid lease, and is neither master nor a witness, nor without quorum."""
+    has_old_members: bool = False
+    """corosync is restarting here (L18), so nodes may have joined that `members` lacks."""
 
     @property
     def may_lead(self) -> bool:
@@ -156,6 +158,7 @@ def facts_of(state: State, now: int) -> Facts:
         strangers=tuple((node, peer.stranger) for node, peer in state.peers.items() if peer.stranger),
         out_of_service=is_out_of_service(state, state.instance.node),
         is_coordinator=until > now and not (is_master or is_witness or is_stopping_without_quorum),
+        has_old_members=is_in_grace(state.environment),
     )
 
 
@@ -246,6 +249,7 @@ def differs(before: State, after: State) -> bool:
         or before.role_change.demoting is not after.role_change.demoting
         or before.environment.role is not after.environment.role
         or before.environment.members != after.environment.members
+        or before.environment.gone_at != after.environment.gone_at
         or before.environment.quorum_lost_at != after.environment.quorum_lost_at
         or before.files.settings is not after.files.settings
         or before.disk.wanted.decided.suspended != after.disk.wanted.decided.suspended

@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 
 K = TypeVar("K")
 V = TypeVar("V")
+_UFW_PORTS_MAX: Final = 15
+"""ufw refuses a rule with more ports."""
 _ZONES: Final = "firewall-cmd --get-default-zone && firewall-cmd --get-active-zones | cut -d ' ' -f 1"
 
 
@@ -50,7 +52,9 @@ def _loops(commands: Iterable[tuple[str, str]]) -> Iterator[str]:
 
 def _ufw(rules: Sequence[Rule]) -> Iterator[tuple[str, str]]:
     for rule, ports in grouped((rule._replace(port=0), str(rule.port)) for rule in rules).items():
-        yield f"ufw prepend allow from $peer to any port {','.join(ports)} proto {rule.protocol}", rule.peer
+        for first in range(0, len(ports), _UFW_PORTS_MAX):
+            listed_ports = ",".join(ports[first : first + _UFW_PORTS_MAX])
+            yield f"ufw prepend allow from $peer to any port {listed_ports} proto {rule.protocol}", rule.peer
 
 
 def _firewalld(login: Login, rules: Sequence[Rule]) -> Iterator[tuple[str, str]]:

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import fcntl
 import os
 import struct
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from coroctl.daemon.service import mounts, read_disk
-from coroctl.daemon.service.disk_probe import DiskProbe
+from coroctl.daemon.service.disk_probe import NEW_PATH_S, DiskProbe
 from coroctl.daemon.service.disk_users import SharedMount
 from tests.daemon.state.disk import SmallDisk
 from tests.on_node.daemon.units import until
@@ -75,6 +77,44 @@ async def test_a_device_that_returns_errors_has_failed_although_its_blocks_are_c
             assert await DiskProbe().find_failure(one_of_several, None) == ""
     finally:
         subprocess.run(["losetup", "--detach", device], check=True)
+
+
+@pytest.mark.parametrize(
+    ("number", "failures", "has_failed"),
+    [
+        (errno.ENXIO, 100, True),
+        (errno.ENOLINK, 100, True),
+        (errno.EIO, 100, True),
+        (errno.EIO, 12, False),
+        (errno.EACCES, 100, False),
+        (errno.ENOENT, 100, False),
+    ],
+)
+def test_a_device_has_failed_only_if_its_errors_outlast_a_change_of_paths(
+    number, failures, has_failed, tmp_path, monkeypatch
+):
+    waits = []
+
+    def read(_source, _device):
+        if len(waits) < failures:
+            raise OSError(number, os.strerror(number))
+
+    monkeypatch.setattr(read_disk, "_read_first_block", read)
+    monkeypatch.setattr(read_disk, "time", SimpleNamespace(monotonic=lambda: sum(waits), sleep=waits.append))
+    assert read_disk.has_failed(str(tmp_path), "/dev/sdb", "8:16", NEW_PATH_S) is has_failed
+
+
+def test_a_file_system_that_is_mounted_nowhere_but_still_open_is_in_use(disk):
+    """So it is after umount -l, and below an overlay."""
+    pid = disk.path.parts[2]
+    [mount] = [mount for mount in mounts._mounts(pid) if mount.where == str(disk.inside)]
+    with (disk.path / "open").open("w"):
+        subprocess.run(["nsenter", "--target", pid, "--mount", "umount", "--lazy", disk.inside], check=True)
+        assert mounts.still_mounted([mount]) == ""
+        assert mounts.is_still_open(mount)
+        assert not mounts.is_still_open(mount._replace(where="")), "this node has not seen it mounted"
+        assert not mounts.is_still_open(mount._replace(root=Path("/a/view")))
+    assert not mounts.is_still_open(mount)
 
 
 async def test_a_full_or_frozen_disk_has_not_failed_and_the_probe_writes_nothing(disk, shared):

@@ -101,7 +101,7 @@ class Site(NamedTuple):
         before = state()
         yield
         self.wait_served(MASTER)
-        self.wait_check(OK, timeout_s=15)
+        self.wait_check(OK, timeout_s=45)  # The warning of a file that only the master had needs two comparisons.
         assert state() == before
 
 

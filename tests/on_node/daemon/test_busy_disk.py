@@ -49,7 +49,7 @@ async def test_a_user_in_another_mount_namespace_is_ended_and_named(service, uni
     await service.start(0, 60)
     pid = await use_disk()
     if how == "kill by the next daemon":
-        service = ServiceSet(service.name, units.owner, service.units, shared_disk=True)
+        service = ServiceSet(service.name, units.owner, service.units, shared_disk=True, had_lease=True)
     await (service.stop(60) if how == "stop" else service.kill(PATIENT, lambda: None))
     assert (is_dead(MOUNT), is_dead(USER), is_dead(BYSTANDER)) == (True, True, False)
     details = {"mount": "/srv/t1", "processes": f"sleep ({pid})"}
@@ -89,14 +89,17 @@ async def test_a_busy_mount_below_the_disk_is_freed_and_unmounted(service, units
     assert is_dead(MOUNT)
 
 
-async def test_a_standby_on_which_somebody_has_mounted_the_disk_ends_nobody(service, units):
+@pytest.mark.parametrize("is_restarted", [False, True])
+async def test_a_standby_on_which_somebody_has_mounted_the_disk_ends_nobody(service, units, is_restarted):
     await service.stop(60)
     units.owner.permit(may_start=True)
     systemctl("start", MOUNT)
     units.owner.permit(may_start=False)
     await use_disk()
+    if is_restarted:
+        service = ServiceSet(service.name, units.owner, service.units, shared_disk=True)
     await service.hold_back()
-    tidying = asyncio.create_task(service.tidy(100))
+    tidying = asyncio.create_task(service.kill(PATIENT, lambda: None) if is_restarted else service.tidy(100))
     await until(service.problems)
     assert not is_dead(USER)
     guard.kill_group(USER)
@@ -119,7 +122,7 @@ async def test_a_start_abandons_a_stuck_stop(service, units, monkeypatch):
 async def test_a_failed_disk_is_neither_offered_nor_used_again(service, units, monkeypatch):
     probes = []
 
-    async def fail(_probe, _disks, _timeout_s):
+    async def fail(*_arguments):
         probes.append(None)
         return "the disk has failed"
 

@@ -53,7 +53,10 @@ _LEFTOVER = re.compile(
     r"|.*\.[a-z]+[._-]20\d\d-?[01]\d-?[0-3]\d[\d._:T-]*",
     re.IGNORECASE | re.DOTALL,
 )
-_GENERATED = re.compile(r".*/(debian\.cnf|rndc\.key|ssl-cert-snakeoil\.\w+|ssh_host_\w+(\.pub)?|postfix/.*\.(lm)?db)")
+_GENERATED = re.compile(
+    r".*/(debian\.cnf|rndc\.key|ssl-cert-snakeoil\.\w+|ssh_host_\w+(\.pub)?|postfix/.*\.(lm)?db"
+    r"|unbound_(server|control)\.(key|pem))"
+)
 """Packages generate these on each host, with random content."""
 
 

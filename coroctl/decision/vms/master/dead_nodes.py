@@ -150,7 +150,8 @@ def is_lost(ctx: VmStepContext, node: NodeId) -> bool:
     address counts as lost even while corosync lists it, once it has been silent for P + JOIN_US. Even while it is heard
     it counts as lost once its time for the clean-up is over.
     """
-    listed = node in ctx.facts.members
+    # While corosync restarts here, it is not known who has rejoined, and a healthy node would be fenced (L18).
+    listed = node in ctx.facts.members or (ctx.facts.has_old_members and node not in ctx.fences.lost)
     cleaning_since = ctx.fences.cleaning_since.get(node)
     if cleaning_since is not None and ctx.is_due(cleaning_since + max(CLEAN_US, 2 * ctx.facts.service_stop_us)):
         return True
