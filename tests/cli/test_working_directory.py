@@ -62,3 +62,8 @@ def test_it_stays_if_the_command_needs_the_directory(disk, words):
     (disk / "try.sh").touch()
     leave(*words)
     assert Path.cwd() == disk
+
+
+def test_it_looks_for_the_drop_in_that_the_daemon_writes():
+    """The command line does not import the daemon, which would slow down every command."""
+    assert (working_directory.UNITS, working_directory.DROP_IN) == (drop_ins.UNITS, drop_ins.DROP_IN)

@@ -70,7 +70,7 @@ def still_mounted(disks: Collection[Mount]) -> str:
 def is_still_open(disk: Mount) -> bool:
     """Return True if the kernel still uses the device of a disk that was mounted here, and is mounted nowhere now.
 
-    A file system outlives its last mount point after `umount -l`, and below an overlay. It holds its device exclusively.
+    A file system outlives its last mount point after `umount -l`, and below an overlay. It keeps its device locked.
     """
     # If only a part of the file system was the service's, the rest may be in use for good reasons.
     if not disk.where or disk.root != PurePosixPath("/"):

@@ -104,7 +104,7 @@ def read_run(path: Path) -> RuntimeState | None:
 
 
 def has_own_vote(path: Path, node: int) -> bool:
-    """Return True if this boot's last daemon has last voted for a lease of its own node, and so may have been master."""
+    """Return True if this boot's last daemon last voted for a lease of its own node, and so may have been master."""
     run = read_run(path)
     return run is not None and run.vote is not None and run.vote.node == node
 

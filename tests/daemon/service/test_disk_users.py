@@ -208,6 +208,7 @@ async def test_a_failed_search_is_never_an_empty_one(monkeypatch, said):
         (Process(9, 0, "corosync", "corosync"), True),
         (Process(9, 0, "sshd-session", "sshd-session", "/user.slice/session-3.scope"), True),
         (Process(9, 0, "guest", "qemu-system-x86_64"), True),
+        (Process(9, 0, "virtlockd", "virtlockd"), True),
         (Process(9, 0, "virtiofsd", "virtiofsd", r"/machine.slice/machine-qemu\x2d1\x2dvm1.scope/libvirt"), True),
         (Process(9, 0, "coroctl", "python3.11", "/user.slice/session-3.scope"), True),
         (Process(9, 0, "python3", "python3.11", "/system.slice/corolistener-guard.service"), True),

@@ -77,7 +77,7 @@ def test_only_the_services_own_files_count(pair, start, file, counts):
         *("a.conf~", "a.conf.bak", "a.conf.BAK", "a.conf.bak.2", "a.conf.bak-20260131", "a.conf_old", "a.conf.orig"),
         *("a.conf.dpkg-old", "a.conf.dpkg-dist", "a.conf.ucf-dist", "a.conf.rpmnew", ".a.conf.swp", ".a.conf.swo"),
         *("#a.conf#", "a.conf.save", "a.conf.2026-01-31", "a.conf.20260131", ".git/HEAD", "conf.d.bak/a.conf"),
-        *("debian.cnf", "rndc.key", "ssl-cert-snakeoil.pem"),
+        *("debian.cnf", "rndc.key", "ssl-cert-snakeoil.pem", "unbound_server.key"),
     ],
 )
 def test_backups_and_generated_secrets_are_no_differences(pair, name):
