@@ -41,10 +41,11 @@ def enter(plan: Plan, each: NodePlan, recorder: socket.socket) -> None:
     # os.setns is new in Python 3.12.
     if ctypes.CDLL(None, use_errno=True).setns(network, 0):
         sys.exit(f"the network of {each.name}: {os.strerror(ctypes.get_errno())}")
-    _hand_over(recorder, len(plan.networks))
+    first = "wan0" if each.witness else "eth0"
+    _hand_over(recorder, [first, *(f"eth{k}" for k in range(1, len(plan.networks)))])
 
 
-def _hand_over(recorder: socket.socket, cables: int) -> None:
+def _hand_over(recorder: socket.socket, cables: list[str]) -> None:
     with (
         _subscribed(socket.NETLINK_ROUTE, _ADDRESS_GROUPS) as addresses,
         _subscribed(NETLINK_NETFILTER, _NFTABLES_GROUP) as nftables,
@@ -61,9 +62,9 @@ def _subscribed(protocol: int, groups: int) -> socket.socket:
     return opened
 
 
-def _macs(within: socket.socket, cables: int) -> bytes | None:
+def _macs(within: socket.socket, cables: list[str]) -> bytes | None:
     try:
-        return b"".join(hardware_address(within, f"eth{k}") for k in range(cables))
+        return b"".join(hardware_address(within, cable) for cable in cables)
     except OSError:
         return None
 
