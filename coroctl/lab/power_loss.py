@@ -87,6 +87,11 @@ def cut(plan: Plan, node: NodePlan, init: int | None) -> bool:
     (folder / _STOPPED).touch()
     if not _stop(folder / _DISK, plan):
         raise LabError(f"the disk of {node.name} is not mounted")
+    return stop_shared_disk(plan, init)
+
+
+def stop_shared_disk(plan: Plan, init: int | None) -> bool:
+    """Shut the shared file system down without a flush. Return False if the node of ``init`` has not mounted it."""
     return bool(plan.service and init and _stop(Path(f"/proc/{init}/root{plan.service.data}"), plan))
 
 

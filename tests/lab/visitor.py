@@ -18,8 +18,6 @@ from coroctl.lab.plan import CLIENT
 if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
-_PAUSE_S = 0.05
-
 
 class Request(NamedTuple):
     began: float
@@ -32,6 +30,8 @@ class Request(NamedTuple):
 
 class Visitor:
     """A context manager that asks from a thread, each time on a new connection. The record begins with an answer."""
+
+    pause_s = 0.05
 
     def __init__(self, lab: Lab, *, address: str = "", port: int = manager_stub.PORT, timeout_s: float = 2) -> None:
         self.requests: list[Request] = []
@@ -78,10 +78,10 @@ class Visitor:
         with self._network.open() as network:  # Only this thread enters it. Python 3.11 lacks os.setns.
             if ctypes.CDLL(None, use_errno=True).setns(network.fileno(), 0):
                 raise OSError(ctypes.get_errno(), "cannot enter the client's network")
-        while not self._ending.wait(_PAUSE_S):
-            self.requests.append(self._ask())
+        while not self._ending.wait(self.pause_s):
+            self.requests.append(self.send_request())
 
-    def _ask(self) -> Request:
+    def send_request(self) -> Request:
         began = time.monotonic()
         try:
             self._connection.request("GET", "/")

@@ -133,6 +133,7 @@ cat >> /etc/samba/smb.conf <<END
 [lab]
    path = /srv/share
    read only = no
+   sync always = yes
 
 [node]
    path = /srv/node
