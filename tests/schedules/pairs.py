@@ -11,6 +11,7 @@ from enum import Enum
 from itertools import product
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.decision.lease.quorum import RESTART_GRACE_US
 from coroctl.decision.vms.types import Seen
 from coroctl.sim.clock import SECOND
 from tests.schedules import faults
@@ -60,6 +61,8 @@ NOBODY = "nobody"
 FOR_EVER_S = 100_000
 START_S = 15
 SETTLE_S = 18
+AFTER_GRACE_S = 13
+"""A master serves through the grace for a stopped corosync. Its successor has this long from the end of that."""
 PROBES_S = 45
 """The probes need this much longer to find a firewall."""
 STAY_S = 45
@@ -142,7 +145,8 @@ class Run:
         if not promises_master_without(master, self._places(master)[failure.place].node):
             return Outcome.NOT_PROMISED
         self._strike(master, failure)
-        self.cluster.run((SETTLE_S + PROBES_S if self._having("firewall") else SETTLE_S) * SECOND)
+        settle_us = RESTART_GRACE_US + AFTER_GRACE_S * SECOND if failure.fault == "corosync" else SETTLE_S * SECOND
+        self.cluster.run(settle_us + (PROBES_S * SECOND if self._having("firewall") else 0))
         successor = self._serving()
         outcome = self._why_no_master(master) if successor is None else self._watch(successor)
         return Outcome.UNSAFE if self.cluster.checker.violations else outcome
