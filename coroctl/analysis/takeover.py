@@ -139,8 +139,10 @@ def _of_election(snapshot: Snapshot, node: Node) -> Iterator[Obstacle]:
     if code := _exclusion(node):
         yield Obstacle(Takeover.EXCLUDED, code, "a witness only votes" if node.witness else reasons.sentence(code))
     elif node.eligible is False and node.role is not None and node.barred not in _FAILED:
-        kind = Takeover.PENDING if node.barred in _PASSING else Takeover.BARRED
-        code = node.barred or "not-eligible"
+        # Heartbeats report a stopped corosync as a hold-off, but nothing says that it will pass.
+        lacks_corosync = node.cause is not None and node.cause.code == "corosync-away"
+        code = "corosync-away" if lacks_corosync else node.barred or "not-eligible"
+        kind = Takeover.PENDING if code in _PASSING else Takeover.BARRED
         yield Obstacle(kind, code, reasons.why_not_master(snapshot, node) or reasons.sentence(code))
 
 

@@ -13,7 +13,7 @@ from coroctl.catalogue.alarms import daemon
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.daemon.readiness.wiring import expects_to_serve
 from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
-from coroctl.model import NodeStatus, Role, SelfCheck, Trouble
+from coroctl.model import Cause, NodeStatus, Role, SelfCheck, Trouble
 from coroctl.setup.hosts import proof
 from coroctl.tui.presenters.overview import readiness
 from tests.alarms.build import ALL, NOW, ONE, THREE, TWO, changed
@@ -90,6 +90,12 @@ def test_a_copy_that_may_get_ahead_and_may_not_serve_takes_the_margin(fields):
     assert forecast(snapshot, None, Question(lost=(ONE,))).outcome is Outcome.UNKNOWN
     assert may_stop(snapshot, THREE).verdict is Verdict.YES
     assert obstacles(snapshot, snapshot.node(TWO)) == []
+
+
+def test_a_standby_whose_corosync_is_stopped_has_not_just_started():
+    snapshot = changed(TWO, with_settings(), barred="holdoff", eligible=False, cause=Cause("corosync-away"))
+    found = [(obstacle.kind, obstacle.code) for obstacle in obstacles(snapshot, snapshot.node(TWO))]
+    assert found == [(Takeover.BARRED, "corosync-away")]
 
 
 def test_any_database_host_may_stop_and_a_switchover_costs_no_margin():
