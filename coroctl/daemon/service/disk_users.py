@@ -29,6 +29,8 @@ _SPARED_GROUPS = re.compile(
     r"/((corosync|corolistener|coroctl)(-[^/]+)?\.service|[^/]+\.mount|machine-qemu[^/]+|[^/]+\.libvirt-qemu)(/|$)"
 )
 """A VM's group also has its helpers, such as virtiofsd. A mount unit's has umount, or the server of a FUSE mount."""
+_FILE_TRANSFER = re.compile(r"sshd(-session)?: .+@internal-sftp")
+"""The title of the child that sshd forks in place of sftp-server. Like a shell, it is only a user's work."""
 
 
 class SharedMount(NamedTuple):
@@ -63,6 +65,8 @@ def is_spared(process: Process) -> bool:
     """Return True if the node, the cluster, a guest or the operator's way in would be lost with the process."""
     if process.pid == 1 or process.is_kernel_thread or _SPARED_GROUPS.search(process.group):
         return True
+    if _FILE_TRANSFER.fullmatch(process.title):
+        return False
     return any(_SPARED_PROGRAMS.fullmatch(name) for name in (process.program, process.name))
 
 
@@ -72,5 +76,10 @@ def belongs_to(process: Process, units: Iterable[str]) -> bool:
 
 
 def describe(processes: Iterable[Process], most: int) -> str:
-    """Return a list such as ``bash (812) and rsync (977)``."""
-    return listed((f"{plain(process.name)} ({process.pid})" for process in processes), most)
+    """Return a list such as ``bash (812, root) and rsync (977, backup)``."""
+    return listed(map(_describe_process, processes), most)
+
+
+def _describe_process(process: Process) -> str:
+    name = "internal-sftp" if _FILE_TRANSFER.fullmatch(process.title) else process.name
+    return plain(f"{name} ({process.pid}, {process.user})" if process.user else f"{name} ({process.pid})")

@@ -36,6 +36,9 @@ class Process(NamedTuple):
     group: str = ""
     """The path of its control group."""
     is_kernel_thread: bool = False
+    user: str = ""
+    title: str = ""
+    """The line with which a process of sshd describes itself; empty for others, whose arguments may be secret."""
 
 
 def read_process(pid: int) -> Process | None:
@@ -50,6 +53,20 @@ def read_process(pid: int) -> Process | None:
     groups = re.findall(r"^\d+:(?:name=systemd)?:(.*)", _read(folder / "cgroup").decode(errors="replace"), re.MULTILINE)
     is_kernel_thread = bool(int(fields[_FLAGS_FIELD]) & _KERNEL_THREAD)
     return Process(pid, int(fields[_START_FIELD]), name, program, max(groups, key=len, default=""), is_kernel_thread)
+
+
+def add_user_and_title(process: Process) -> Process:
+    """Return the process with these two fields, which are worth reading only if it uses the disk."""
+    folder = _PROC / str(process.pid)
+    uid = re.search(rb"^Uid:\s*(\d+)", _read(folder / "status"), re.MULTILINE)
+    title = _read(folder / "cmdline").partition(b"\0")[0] if process.program.startswith("sshd") else b""
+    return process._replace(user=name_user(int(uid[1])) if uid else "", title=title.decode(errors="replace").strip())
+
+
+def name_user(uid: int) -> str:
+    """Return a user's name in /etc/passwd, or else the number. getpwuid(3) could hang on a directory service."""
+    entry = re.search(rb"^([^:\n]+):[^:\n]*:%d:" % uid, _read(Path("/etc/passwd")), re.MULTILINE)
+    return entry[1].decode(errors="replace") if entry else f"uid {uid}"
 
 
 def read_start_time(pid: int) -> int | None:
@@ -126,7 +143,7 @@ def main(device: str, root: str, *places: str) -> None:
         # The process is identified first: if its ID is reused during the search, no signal finds the new one.
         process = read_process(int(pid))
         if process is not None and process.pid != os.getpid() and (used := find_used_mounts(pid) & before):
-            users.append((process, used))
+            users.append((add_user_and_title(process), used))
     # The ID of a mount that has gone meanwhile may belong to an unrelated one by now.
     after = mounts.removed_with(disk, places) if users else set()
     print(json.dumps([process for process, used in users if used & after]))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -17,7 +18,7 @@ from coroctl.daemon.service import disk_users, eviction
 from coroctl.daemon.service.disk_users import SharedMount
 from coroctl.daemon.service.eviction import Eviction
 from coroctl.daemon.service.mounts import Mount
-from coroctl.daemon.service.scan_processes import Process, read_process
+from coroctl.daemon.service.scan_processes import Process, name_user, read_process
 from coroctl.daemon.service.systemctl import ServiceError
 from tests.safety import must_hold
 
@@ -144,10 +145,29 @@ async def test_sigterm_comes_first_and_sigkill_only_for_who_is_left(namespace):
     assert stubborn.wait() == -signal.SIGKILL
     assert spared.poll() is None
     assert sorted(owner.notes) == [
-        ("disk-users-killed", rf"a) \x1b[1m ({stubborn.pid})"),
-        ("disk-users-spared", f"sshd ({spared.pid})"),
-        ("disk-users-terminated", rf"backup ({polite.pid}) and a) \x1b[1m ({stubborn.pid})"),
+        ("disk-users-killed", rf"a) \x1b[1m ({stubborn.pid}, root)"),
+        ("disk-users-spared", f"sshd ({spared.pid}, root)"),
+        ("disk-users-terminated", rf"backup ({polite.pid}, root) and a) \x1b[1m ({stubborn.pid}, root)"),
     ]
+
+
+@pytest.mark.privileged
+async def test_a_file_transfer_is_ended_and_the_sshd_of_its_session_is_not(namespace, tmp_path):
+    program = str(shutil.copy("/bin/cat", tmp_path / "sshd"))
+    run = "os.chdir(f'{{top}}/disk'); os.execv({!r}, [{!r}, f'{{top}}/line', '-'])".format
+    transfer = namespace.run(run(program, "sshd: root@internal-sftp"))
+    session = namespace.run(run(program, "sshd: root@notty"))
+    owner = Owner()
+    await Eviction(owner).end_users(namespace.mount, lambda: True)
+    assert owner.notes == [
+        ("disk-users-spared", f"sshd ({session.pid}, root)"),
+        ("disk-users-terminated", f"internal-sftp ({transfer.pid}, root)"),
+    ]
+    assert transfer.wait() == -signal.SIGTERM
+
+
+def test_a_user_who_is_not_in_the_local_file_is_named_by_number():
+    assert (name_user(0), name_user(1_234_567_890)) == ("root", "uid 1234567890")
 
 
 @pytest.mark.privileged
@@ -158,7 +178,7 @@ async def test_nobody_gets_a_signal(namespace, kills, is_wanted):
     await Eviction(owner).end_users(namespace.mount, lambda: is_wanted)
     user.stdin.close()
     assert user.wait() == 0
-    assert owner.notes == ([("disk-users-spared", f"backup ({user.pid})")] if is_wanted else [])
+    assert owner.notes == ([("disk-users-spared", f"backup ({user.pid}, root)")] if is_wanted else [])
 
 
 @pytest.mark.privileged
@@ -207,6 +227,9 @@ async def test_a_failed_search_is_never_an_empty_one(monkeypatch, said):
         (Process(9, 0, "nfsd", is_kernel_thread=True), True),
         (Process(9, 0, "corosync", "corosync"), True),
         (Process(9, 0, "sshd-session", "sshd-session", "/user.slice/session-3.scope"), True),
+        (Process(9, 0, "sshd", "sshd", title="sshd: /usr/sbin/sshd -D [listener] 0 of 10-100 startups"), True),
+        (Process(9, 0, "sshd", "sshd", title="sshd: backup@internal-sftp [priv]"), True),
+        (Process(9, 0, "sshd-session", "sshd-session", title="sshd-session: a@example.org@internal-sftp"), False),
         (Process(9, 0, "guest", "qemu-system-x86_64"), True),
         (Process(9, 0, "virtlockd", "virtlockd"), True),
         (Process(9, 0, "virtiofsd", "virtiofsd", r"/machine.slice/machine-qemu\x2d1\x2dvm1.scope/libvirt"), True),

@@ -36,13 +36,13 @@ def test_the_service_survives_a_busy_disk_and_a_failed_one(cluster):
     cluster.shell(master, USERS)
     refusal = lab.ask(following, "coroctl", "promote", following, "--yes")
     assert refusal.returncode
-    assert f"sshd ({cluster.main_pid(master, 't-spared')})" in refusal.stdout + refusal.stderr
+    assert f"sshd ({cluster.main_pid(master, 't-spared')}, root)" in refusal.stdout + refusal.stderr
 
     # The spared process keeps the disk, so the forced handover gets stuck, and is taken back.
     shell = cluster.main_pid(master, "t-shell")
     suspension = f"systemd-run --unit=t-suspend coroctl suspend {master} --yes --force shared-disk"
     cluster.shell(following, suspension)
-    cluster.wait_line(master, "disk-users-killed", f"sleep ({shell})", since=marks)
+    cluster.wait_line(master, "disk-users-killed", f"sleep ({shell}, root)", since=marks)
     cluster.wait_line(master, "manager", "cannot be unmounted", since=marks)
     lab.ask(following, "systemctl", "kill", "--signal=KILL", "t-suspend")
     assert not cluster.lines(master, "taken-back", since=marks)
