@@ -388,12 +388,18 @@ def _shared_disk(subject: Subject) -> Iterator[Check]:
         yield Check(SHARED_DISK, Verdict.WARN, f"it is unknown which processes use the disk on {name}: {use.why}")
     elif use.spared or (use.ended and use.waits):
         users = "; ".join(filter(None, (use.spared, use.ended if use.waits else "")))
-        text = f"{name} could not unmount {use.mounts}, because it does not end these processes: {users}"
+        why = "busy_disk is set to wait" if use.waits and use.ended else "corolistener never kills these"
+        text = (
+            f"first end the processes that use {use.mounts} on {name}: {users}; {why},"
+            " so a forced switchover would stop the service and then wait for them"
+        )
         yield Check(SHARED_DISK, Verdict.FAIL, text)
     elif use.ended:
-        yield Check(
-            SHARED_DISK, Verdict.WARN, f"these processes use {use.mounts} on {name}, and will be killed: {use.ended}"
+        text = (
+            f"these processes use {use.mounts} on {name}, and will be killed: {use.ended};"
+            " if your own shell is among them, run cd / in it first"
         )
+        yield Check(SHARED_DISK, Verdict.WARN, text)
     else:
         yield Check(SHARED_DISK, Verdict.PASS, f"no process outside the service uses the disk on {name}")
 
