@@ -25,15 +25,17 @@ def warning(found: Sequence[Difference], node: str, accepted: Sequence[Accepted]
     return with_acceptance([text], Accepted(node, *found[0].name), accepted)
 
 
-def with_acceptance(texts: Sequence[str], item: Accepted, accepted: Sequence[Accepted]) -> str:
+def with_acceptance(
+    texts: Sequence[str], item: Accepted, accepted: Sequence[Accepted], condition: str = "if intended"
+) -> str:
     """Return the first of the texts that fits into a heartbeat with how to accept it. Half a command would do harm."""
     value = shlex.quote(",".join(map(str, (*accepted, item))))
-    end = f"; if intended, run `coroctl conf set accepted_differences {value}`"
+    end = f"; {condition}, run `coroctl conf set accepted_differences {value}`"
     text = next((text for text in map(plain, texts) if len((text + end).encode()) <= DETAIL_MAX), plain(texts[-1]))
     if len((text + end).encode()) > DETAIL_MAX:
-        end = f"; if intended, add {item} to accepted_differences"
+        end = f"; {condition}, add {item} to accepted_differences"
     if len(end.encode()) > DETAIL_MAX * 2 // 3:
-        end = "; if intended, add it to accepted_differences"
+        end = f"; {condition}, add it to accepted_differences"
     if len((text + end).encode()) > DETAIL_MAX:
         end = f" ...{end}"
         text = text.encode()[: max(DETAIL_MAX - len(end.encode()), 0)].decode(errors="ignore").rpartition(" ")[0]

@@ -50,6 +50,7 @@ _LEFTOVER = re.compile(
     r".*~|#.*#|\.#.*|\..*\.sw[a-p]|\.(git|svn|hg)|__pycache__|.*\.(swp|rej|tmp|log|pid|lock)"
     r"|.*\.(dpkg-\w+|ucf-\w+|rpm(new|save|orig))"
     r"|.*[._-](bak|bkp|backup|old|orig|save)([._-]?\d[\d._:T-]*)?"
+    r"|.*\.[a-z]+\.(bak|bkp|orig)[._-].+(?<!\.conf)(?<!\.cnf)"  # A server may include *.conf.
     r"|.*\.[a-z]+[._-]20\d\d-?[01]\d-?[0-3]\d[\d._:T-]*",
     re.IGNORECASE | re.DOTALL,
 )

@@ -22,7 +22,9 @@ def word_warning(found: Sequence[Mismatch], node: str, master: str, accepted: Se
     """Describe the first difference, and count the others."""
     fact, *remedies = _describe(found[0], master)
     texts = [f"{fact}{and_more(len(found) - 1)}; {remedy}" for remedy in remedies]
-    return with_acceptance(texts, Accepted(node, *found[0].name), accepted)
+    is_account = found[0].part.kind in (Kind.USER, Kind.GROUP)
+    condition = "only if it owns no shared files" if is_account else "if intended"
+    return with_acceptance(texts, Accepted(node, *found[0].name), accepted, condition)
 
 
 def word_title(mismatch: Mismatch) -> str:
@@ -69,7 +71,7 @@ def _describe_account(mismatch: Mismatch) -> tuple[str, str]:
     if mismatch.standby is None:
         return f"{account} is missing", f"create it with {label} {wanted}, as on the master"
     fact = f"{account} has {label} {mismatch.standby.value}, while the master has {wanted}"
-    return fact, f"the shared disk needs the same number on all hosts ({tool})"
+    return fact, f"change it ({tool}), or files on the shared disk will have the wrong owner"
 
 
 def _show(name: str) -> str:

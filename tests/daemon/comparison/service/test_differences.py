@@ -77,6 +77,7 @@ def test_only_the_services_own_files_count(pair, start, file, counts):
         *("a.conf~", "a.conf.bak", "a.conf.BAK", "a.conf.bak.2", "a.conf.bak-20260131", "a.conf_old", "a.conf.orig"),
         *("a.conf.dpkg-old", "a.conf.dpkg-dist", "a.conf.ucf-dist", "a.conf.rpmnew", ".a.conf.swp", ".a.conf.swo"),
         *("#a.conf#", "a.conf.save", "a.conf.2026-01-31", "a.conf.20260131", ".git/HEAD", "conf.d.bak/a.conf"),
+        *("smb.conf.bak.alice", "smb.conf.orig-before-upgrade"),
         *("debian.cnf", "rndc.key", "ssl-cert-snakeoil.pem", "unbound_server.key"),
     ],
 )
@@ -85,7 +86,9 @@ def test_backups_and_generated_secrets_are_no_differences(pair, name):
     assert pair.compare() == ""
 
 
-@pytest.mark.parametrize("name", ["backup.conf", "old.conf", "threshold", "20260131.conf", "shop.example.org"])
+@pytest.mark.parametrize(
+    "name", ["backup.conf", "old.conf", "threshold", "20260131.conf", "shop.example.org", "a.b.bak.conf", "a.b.bakery"]
+)
 def test_a_name_that_only_resembles_a_backup_counts(pair, name):
     pair.master.write(f"etc/shop/{name}", "text")
     assert name in pair.compare()
@@ -171,6 +174,7 @@ def test_a_member_on_one_host_is_one_difference_unless_nothing_starts_it(pair):
 def test_numbers_of_users_count_only_with_a_shared_disk(pair):
     pair.standby.accounts = {"shop": 177}
     assert pair.compare().startswith("the user shop has uid 177, while the master has 105; ")
+    assert "will have the wrong owner; only if it owns no shared files, run `coroctl" in pair.standby.warning
     pair.standby.accounts = {}
     assert pair.compare().startswith("the user shop is missing; create it with uid 105")
     for host in (pair.master, pair.standby):
