@@ -96,6 +96,19 @@ def test_a_node_that_hears_no_majority_of_daemons_does_not_claim_that_nobody_ser
     assert only(changed(TWO, unserved, role=None), Kind.MASTER).text.startswith("no reachable node serves")
 
 
+@pytest.mark.parametrize(("silence_ms", "heard"), [(80, "n2 and n3"), (9000, "n2")])
+def test_nodes_whose_daemons_are_heard_are_not_taken_for_gone(silence_ms: int, heard: str) -> None:
+    restarted = WELL._replace(quorate=False, quorum=WELL.quorum._replace(present=1))
+    restarted = changed(TWO, restarted, status=NodeStatus.ABSENT, links=())
+    restarted = changed(THREE, restarted, status=NodeStatus.ABSENT, links=(), heard_ms=silence_ms)
+    first, *others = alarms(restarted, NOW)
+    assert first.code == "quorum"
+    assert f"corosync has not rejoined {heard} yet" in first.text
+    assert "gone for good" not in first.todo
+    assert "power" not in first.todo
+    assert [alarm.node for alarm in others] == ([] if silence_ms == 80 else [THREE])
+
+
 def test_the_alarm_about_the_service_names_its_unit_once() -> None:
     ended = served(alarms=(Trouble("", "web.service has failed", code="SERVICE"),))
     [alarm] = alarms(ended, NOW)

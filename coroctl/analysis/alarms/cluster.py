@@ -19,7 +19,7 @@ from coroctl.words import time_of_day
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from coroctl.model import Quorum
+    from coroctl.model import NodeId, Quorum
 
 
 HEARD_MS: Final = 3000
@@ -73,12 +73,26 @@ def quorum(snapshot: Snapshot) -> Iterator[Finding]:
     elif (here := snapshot.node(snapshot.local)) and here.current is False and any(map(_is_heard, missing(snapshot))):
         key = "quorum/outdated"  # such as a removed node that has returned
     elif gone and snapshot.mastership is not None and not snapshot.has_manager:
-        looks_cut_off = is_cut_off(snapshot) and _fell_silent_together(missing(snapshot))
-        key = "quorum/cut-off-corolistener" if looks_cut_off else "quorum/corolistener"
+        key, gone = _blame_for_no_quorum(snapshot)
     elif is_cut_off(snapshot):
         key = "quorum/cut-off"
     numbers = vote._replace(needed=votes_needed(vote, is_quorate=False))._asdict() if vote else {}
     yield found(key, here=snapshot.local, nodes=gone, problem=conf and conf.problem, **numbers)
+
+
+def _blame_for_no_quorum(snapshot: Snapshot) -> tuple[str, list[NodeId]]:
+    """Return the alarm's key and its nodes, in a cluster with corolistener.
+
+    A node whose daemon is heard is not offline, and the advice for nodes that are gone for good must not name it.
+    """
+    heard = [node for node in missing(snapshot) if _is_heard(node)]
+    silent = [node for node in missing(snapshot) if not _is_heard(node)]
+    vote = snapshot.quorum
+    heard_votes = sum(1 if node.votes is None else node.votes for node in heard)
+    if heard and (not silent or (vote is not None and vote.present + heard_votes >= vote.needed)):
+        return "quorum/rejoining", [node.nodeid for node in heard]
+    looks_cut_off = is_cut_off(snapshot) and _fell_silent_together(silent)
+    return "quorum/cut-off-corolistener" if looks_cut_off else "quorum/corolistener", [node.nodeid for node in silent]
 
 
 def votes_needed(vote: Quorum, *, is_quorate: bool | None) -> int:

@@ -70,7 +70,8 @@ ROWS = (
     Row("blind.host/connecting", DEGRADED, "still connecting to {hosts}", "wait; if this persists, try ssh by hand"),
 
     Row("quorum/partition", OUTAGE, "network partition: no quorum on {sides:sides , nor on }", _REJOIN,
-        explains=f"quorum/offline quorum/corolistener quorum/cut-off quorum/cut-off-corolistener {_LOST}"),
+        explains="quorum/offline quorum/corolistener quorum/rejoining quorum/cut-off quorum/cut-off-corolistener"
+        f" {_LOST}"),
     Row("quorum", OUTAGE, _NO_QUORUM, "check expected_votes and the nodes' quorum_votes", explains=_RESOURCES),
     Row("quorum/cut-off", OUTAGE, _CUT_OFF, _IF_CUT_OFF, explains=_BEYOND_THE_CUT),
     Row("quorum/cut-off-corolistener", OUTAGE, _CUT_OFF,
@@ -83,6 +84,11 @@ ROWS = (
         "check power and network of {nodes:nodes}; if the cluster runs there, check that it still lists {viewer};"
         ' if they are gone for good, see "No quorum" in coroctl help runbooks on {viewer}',
         explains=f"{_OFFLINE} token.lost {_RESOURCES}"),
+    Row("quorum/rejoining", OUTAGE,
+        f"{_NO_QUORUM}; corosync has not rejoined {{nodes:nodes}} yet, although corolistener has contact",
+        "after a restart of corosync, wait a few seconds; otherwise check that corosync runs on {nodes:nodes},"
+        " then its firewall ports and authkey",
+        explains=f"{_APART} token.lost {_RESOURCES}"),
     Row("quorum/bad-file", OUTAGE, _NO_QUORUM, "fix {viewer}'s corosync.conf first: {problem}",
         explains=f"{_APART} token.lost configuration.error {_RESOURCES}"),
     Row("quorum/outdated", OUTAGE, f"{_NO_QUORUM}; other nodes are running, with a different configuration",

@@ -30,6 +30,9 @@ SHORT = {
     "quorum/corolistener": (
         "{here:node} has no quorum without {who}",
         "check the network, and that corosync runs on {who}"),
+    "quorum/rejoining": (
+        "no quorum: corosync has not rejoined {who} yet",
+        "if this persists, check that corosync runs on {who}"),
     "quorum/bad-file": (
         "{here:node} has no quorum, and an error in corosync.conf",
         "run coroctl conf lint on {viewer}, and fix the error"),
