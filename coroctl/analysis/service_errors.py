@@ -9,6 +9,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.catalogue.alarms.daemon import DISK_HAS_FAILED
+
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
@@ -48,6 +50,11 @@ def is_outside_units(key: str, detail: str | None) -> bool:
     return key.startswith(_OF_ANY_STEP) and bool(detail and not _UNIT.search(detail))
 
 
+def is_disk_failure(key: str, detail: str | None) -> bool:
+    """Whether an alarm says that the service has failed because its shared disk has."""
+    return key in FAILED_SERVICE and DISK_HAS_FAILED in (detail or "")
+
+
 def failed_nodes(alarm: Alarm) -> tuple[NodeId, ...]:
     """Return the nodes on which the alarm says that the service has failed; none if it is about something else."""
     finding = alarm.finding.fields.get("because") or alarm.finding
@@ -55,6 +62,8 @@ def failed_nodes(alarm: Alarm) -> tuple[NodeId, ...]:
         return ()
     if is_outside_units(finding.key, finding.fields.get("detail")):
         return ()  # The journal's last error is an older one.
+    if is_disk_failure(finding.key, finding.fields.get("detail")):
+        return ()  # The journal has only corolistener's own kill.
     return tuple(finding.fields.get("nodes") or (() if finding.node is None else (finding.node,)))
 
 

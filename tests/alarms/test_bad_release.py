@@ -3,7 +3,7 @@
 import pytest
 
 from coroctl.analysis.alarms import alarms, all_alarms, judge, next_step
-from coroctl.analysis.service_errors import ServiceError
+from coroctl.analysis.service_errors import ServiceError, error_of
 from coroctl.model import Lease, NodeStatus, Role, Trouble
 from coroctl.tui.presenters.band import headline
 from tests.alarms.build import ALL, NOW, ONE, SERVED, THREE, TWO, WELL, changed
@@ -130,3 +130,23 @@ def test_a_holder_that_stops_the_service_is_not_said_to_start_it():
     unserved = WELL._replace(mastership=SERVED._replace(master=None))
     stopping = changed(ONE, unserved, role=Role.SLAVE, reason="stopping the service")
     assert alarms(stopping, NOW)[0].headline == "n1 holds the lease, but m.service is not up"
+
+
+DEAD_DISK = "the disk of /srv/share has failed: input/output error"
+
+
+@pytest.mark.parametrize("code", ["SERVICE", "PROMOTION"])
+@pytest.mark.parametrize("state", ["another node serves", "first failure", "all have failed"])
+def test_a_failed_disk_leads_to_the_kernels_log_and_not_to_the_services(code, state):
+    failure = (Trouble("", code=code, about=DEAD_DISK),)
+    snapshot = {
+        "another node serves": changed(TWO, alarms=failure),
+        "first failure": vacant(TWO, (ONE,), failure=failure),
+        "all have failed": vacant(TWO, failure=failure),
+    }[state]
+    alarm = alarms(snapshot, NOW)[0]
+    killed = [ServiceError(node, NOW, "app.service", "Main process exited, code=killed, status=9/KILL") for node in ALL]
+    assert alarm.todo.startswith(f"on n{alarm.node}: check journalctl -k and the path to the storage")
+    assert "journalctl -k" in alarm.step
+    assert (alarm.action == "drill") is (state == "another node serves")
+    assert error_of(alarm, killed) is None

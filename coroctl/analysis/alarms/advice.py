@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from coroctl.analysis.service_errors import is_disk_failure
 from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms import instead
 from coroctl.catalogue.alarms.failover import ELECTION_STEPS
@@ -48,6 +49,8 @@ def advised(row: AlarmRow, fields: Mapping[str, Any], snapshot: Snapshot, names:
     usual = fill(row.advice, fields, names)
     if row.key in _DRAINED and fields.get("node") is not None and not snapshot.is_for_corolistener:
         return Advice(fill(instead.RESUME, fields, names), "resume", instead.RESUME)
+    if is_disk_failure(row.key, fields.get("detail")) and (for_disk := _for_a_failed_disk(row, fields, snapshot)):
+        return Advice(fill(for_disk, fields, names), row.action, for_disk)
     template = ""
     more: dict[str, Any] = {}
     if row.key in _BETWEEN_WAITS and (failed := _failed_with_unsent_commits(snapshot)):
@@ -79,6 +82,15 @@ def _instead(
     if command == "maintenance" and node:
         return _for_an_end(snapshot, node)
     return instead.NO_HOLDER if command == "node add" and mastership.lease is None else "", {}
+
+
+def _for_a_failed_disk(row: AlarmRow, fields: Mapping[str, Any], snapshot: Snapshot) -> str:
+    """The service's journal does not have the cause. Return "" where the advice must say how to end a state instead."""
+    if row.command == "drill":
+        return "" if is_proxmox(snapshot) else instead.FAILED_DISK_AND_DRILL
+    if row.action:
+        return ""
+    return instead.FAILED_DISK if fields.get("reported") else instead.FAILED_DISK_ON_NODE
 
 
 def _for_an_end(snapshot: Snapshot, node: Node) -> tuple[str, dict[str, Any]]:

@@ -21,6 +21,12 @@ ON_PROXMOX: Final = {
 """By command. Proxmox VE owns corosync.conf, so none of them may change it."""
 
 RESUME: Final = "when its maintenance is over: coroctl resume {node:node word}"
+FAILED_DISK: Final = "check journalctl -k and the path to the storage"
+FAILED_DISK_ON_NODE: Final = f"on {{node:node}}: {FAILED_DISK}"
+FAILED_DISK_AND_DRILL: Final = (
+    f"{FAILED_DISK}; after the repair, clear the alarm with coroctl drill {{node:node word}};"
+    " until then, the node is the last resort"
+)
 NO_HOLDER: Final = "bring a majority of the nodes online, with corolistener running; until then, no node can be added"
 NOT_BACK: Final = (
     "when the work is done, start {node:node} and its corolistener, then run coroctl maintenance {node:node word} --end"

@@ -7,6 +7,7 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue.alarms.daemon import DISK_HAS_FAILED
 from coroctl.daemon.programs.child import Child, Program
 from coroctl.daemon.service import mounts, read_disk
 from coroctl.daemon.worker_thread import on_loop, on_thread
@@ -45,7 +46,7 @@ class DiskProbe:
             return None
         if code:
             return None
-        return f"the disk of {list(found)[int(output)]} has failed: input/output error" if output else ""
+        return f"the disk of {list(found)[int(output)]} {DISK_HAS_FAILED}" if output else ""
 
     async def _run(self, probed: Sequence[mounts.Mount], patience_s: float) -> tuple[int, bytes]:
         words = [word for mount in probed for word in (mount.where, mount.source, mount.device)]

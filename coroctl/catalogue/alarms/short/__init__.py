@@ -25,6 +25,7 @@ OUTSIDE_UNITS: Final = {
 }
 """These replace the templates that would blame a unit, or lead only to its log, when no unit has failed."""
 
+_CHECK_STORAGE: Final = "check journalctl -k and the storage path"
 _LET_RUN_GO_ON: Final = "let maintenance --all go on or, if it has stopped, run it again"
 
 STEPS_INSTEAD: Final = {
@@ -39,6 +40,8 @@ STEPS_INSTEAD: Final = {
     instead.ON_PROXMOX["conf set ping_target"]: "{advice}",
     instead.ON_PROXMOX["accept-single-copy"]: "bring {who} back, or fix its standby service",
     instead.ON_PROXMOX["maintenance"]: "when the work is done, end it in /etc/pve/corosync.conf",
+    instead.FAILED_DISK: _CHECK_STORAGE,
+    instead.FAILED_DISK_AND_DRILL: _CHECK_STORAGE,
     instead.NO_HOLDER: "bring a majority of the nodes online, with corolistener running",
     instead.NOT_BACK: "when it is back: coroctl maintenance {node:node word} --end",
     instead.WITH_VMS: "{advice}",
