@@ -42,7 +42,7 @@ def test_the_service_survives_a_busy_disk_and_a_failed_one(cluster):
     shell = cluster.main_pid(master, "t-shell")
     suspension = f"systemd-run --unit=t-suspend coroctl suspend {master} --yes --force shared-disk"
     cluster.shell(following, suspension)
-    cluster.wait_line(master, "disk-users-killed", f"sleep ({shell}, root)", since=marks)
+    cluster.wait_line(master, "disk-users-killed", f"sleep ({shell}, postgres)", since=marks)
     cluster.wait_line(master, "manager", "cannot be unmounted", since=marks)
     lab.ask(following, "systemctl", "kill", "--signal=KILL", "t-suspend")
     assert not cluster.lines(master, "taken-back", since=marks)
