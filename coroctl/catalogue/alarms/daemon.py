@@ -186,8 +186,9 @@ ROWS = (
         "fix what the check tests on that node; until it passes, the node cannot become master", takeover=BARRED),
     row("failover.unusable-check", DEGRADED, "node_check cannot be run[: {detail}]",
         "install the program, writable by root only; until then the node cannot become master", takeover=BARRED),
-    row("failover.replica-disk", DEGRADED, "cannot store the VM inventory[: {detail}]",
-        "repair that; VMs are recovered and moved only while nodes with a majority of the votes can store it",
+    row("failover.replica-disk", DEGRADED, "cannot store changes[: {detail}]",
+        "repair that; until then configuration changes are refused, and any VMs are recovered and moved only while"
+        " nodes with a majority of the votes can store their inventory",
         takeover=DOUBTFUL),
     row("failover.unwatched-network", DEGRADED, "no failover would follow if the network fails[ on {detail}]",
         "name the clients' gateway (coroctl conf set ping_target ADDRESS), which applies from the next switchover;"

@@ -43,7 +43,7 @@ SHORT = {
         "check the firewall, and where the service listens"),
     "corolistener.unreachable": ("cannot reach the master", "check the master's firewall and routes"),
     "failover.vote-disk": ("cannot store a vote", "check whether the disk is frozen or overloaded"),
-    "failover.replica-disk": ("cannot store the VM inventory", "check the disk of /var/lib/corolistener"),
+    "failover.replica-disk": ("cannot store changes", "check the disk of /var/lib/corolistener"),
     "failover.bad-unit": ("the service's unit is missing or unusable", "fix the unit, then systemctl daemon-reload"),
     "failover.cut-off": ("cut off from the service network", "check cable, switch port and VLAN"),
     "failover.was-unreachable": ("was unreachable as master", "fix firewall or routes, then run a drill"),
