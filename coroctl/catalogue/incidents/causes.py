@@ -226,6 +226,14 @@ _COROLISTENER: Final = (
     Symptom("switchover-failed", WARNING, "the switchover to {where} failed",
             "[{by} had requested it. ][It was part of the maintenance of {others:names}. ]"
             "The service did not start[: {why}]", _JOURNAL),
+    Cause("unmount-failed", WARNING, f"{N} could not unmount the shared disk for a switchover",
+          'no other node may start the service until the disk is unmounted. corolistener reported "{text}"'
+          "[, and did not end the processes that kept {mount} busy: {processes}][. {by} had requested the switchover]",
+          "on {node}: `fuser -vm MOUNTPOINT` shows which processes use the disk"),
+    Cause("shared-disk-failed", WARNING, f"the shared disk failed on {N}",
+          "the disk of {mount} returned I/O errors, or its file system was shut down",
+          "on {node}: `journalctl -t kernel[ {period}]`; check its path to the storage; run fsck only while no "
+          "node has the disk mounted"),
     Symptom("promotion", WARNING, f"{N} failed to become master", "[corolistener reported: {detail}]", _JOURNAL),
     Symptom("node-check", WARNING, f"node_check failed on {N}", "[corolistener reported: {why}]", _JOURNAL),
     Cause("uplink", WARNING, f"the virtual IP's interface went down on {N}",

@@ -64,6 +64,7 @@ PREVENTION: Final = {
     "config-older": "copy each change of corosync.conf to the nodes that were offline",
     "wrong-key": "copy a new authkey to all nodes before restarting any",
     "switchover-failed": "run `coroctl drill` after each change to the service",
+    "unmount-failed": "before a switchover, end the processes that the preflight check shared-disk names",
     "promotion": "run `coroctl drill` after each change to the service",
 }
 """By the code of a cause, or else by its part before the slash."""

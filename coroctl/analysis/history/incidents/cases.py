@@ -56,6 +56,12 @@ class Case:
         self.end = max(self.end, episode.end)
         self.nodes = tuple(sorted({*self.nodes, episode.node}))
 
+    def set_cause(self, cause: Diagnosis, nodes: tuple[str, ...]) -> None:
+        """Replace the cause. The nodes that the former one had named remain affected."""
+        self.affected = {*self.affected, *self.nodes} - set(nodes)
+        self.cause = cause
+        self.nodes = nodes
+
     def absorb(self, other: Case) -> None:
         """Take in all that another case has, but keep the cause and the nodes."""
         self.episodes += other.episodes
@@ -121,6 +127,8 @@ def _link_ends(episode: Episode) -> set[tuple[str, str]]:
 
 def _belongs(episode: Episode, case: Case) -> bool:
     last, code = case.episodes[-1], episode.cause.code
+    if code == "promoted" and episode.node != last.node:
+        return False  # Each has asked for a switchover of its own.
     if episode.begin - last.begin <= (NEAR_S if code == "start" else TOGETHER_S):
         return True
     if episode.begin - case.begin <= DETECTION_S and any(

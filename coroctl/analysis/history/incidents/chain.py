@@ -16,7 +16,9 @@ if TYPE_CHECKING:
     from coroctl.analysis.history.incidents.values import Incident, Step
 
 _RESULTS: Final = frozenset({"fenced", "fence-failed", "confirmed-dead"})
-_OUTAGES: Final = frozenset({"left", "cut-off", "split", "booted", "watchdog", "fence-asked", "fenced", "took-over"})
+_OUTAGES: Final = frozenset({
+    "left", "cut-off", "split", "booted", "watchdog", "fence-asked", "fenced", "took-over", "unmount-failed",
+})  # fmt: skip
 
 
 class Link(NamedTuple):

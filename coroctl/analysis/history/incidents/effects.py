@@ -19,6 +19,7 @@ from coroctl.analysis.history.incidents.causes.troubles import Episode
 from coroctl.analysis.history.incidents.episodes import BEGIN, is_planned
 from coroctl.analysis.history.incidents.masters import elected_by
 from coroctl.analysis.history.incidents.reading.facts import Fact
+from coroctl.analysis.history.incidents.shared_disks import unmount_steps
 from coroctl.analysis.history.incidents.values import KNOWN, LIKELY, UNKNOWN
 
 if TYPE_CHECKING:
@@ -98,6 +99,7 @@ class Effects:
         if gap.answer or gap.was_tried:  # The former master may have tried again since.
             said = self._facts.find("lease-lost hand-over", gap.former, since, gap.begin + SLACK_S)[-1:] or said
         case.effects += [_with_useless_time(effect, gap, case), *said]
+        case.effects += unmount_steps(self._facts, gap.former, since, effect.at if new else inf)
         if not said and gap.former and gap.measured and new and not gap.is_brief:
             case.effects.append(Fact(gap.begin, "last-heard", gap.former, effect.observer, {}))
         case.effects += self._facts.find("failover-waits", None, gap.begin, min(effect.at, gap.begin + 600))
@@ -208,11 +210,12 @@ class Effects:
         return self._case[found[-1]] if found else None
 
     def _hand_over(self, gap: Gap) -> list[Fact]:
-        """Return the begin of a hand-over that the former master has completed, however slowly its service stopped."""
+        """Return the begin of a hand-over in which the former master has stopped its service, however slowly."""
         said = self._facts.find("hand-over lease-lost daemon-started", gap.former, gap.since, gap.begin + SLACK_S)
         begun = [one for one in said[-1:] if one.kind == "hand-over"]
         until = gap.successor.at + SLACK_S if gap.successor else inf
-        return [one for one in begun if gap.is_brief or self._facts.first("address-down", gap.former, one.at, until)]
+        stopped = "address-down unmount-failed"
+        return [one for one in begun if gap.is_brief or self._facts.first(stopped, gap.former, one.at, until)]
 
     def _left_at(self, gap: Gap) -> float:
         return next((one.at for one in self._hand_over(gap)), gap.begin)

@@ -93,7 +93,8 @@ class Masters:
         self._gap: Gap | None = None
         self._away = Timeline(absent)
         self._records_from = {clue.node: clue.at for clue in reversed(facts.evidence.clues) if clue.recorded}
-        events = facts.find("address-up address-down leased lease-lost master sample voted service-answers")
+        stops = "address-down unmount-failed"
+        events = facts.find(f"address-up {stops} leased lease-lost master sample voted service-answers")
         away = [Fact(one.begin, "absent", one.node, one.node, {"end": one.end}) for one in absent] if events else []
         for fact in merge(events, away, key=AT):
             self._take(fact)

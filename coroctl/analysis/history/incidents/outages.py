@@ -22,6 +22,7 @@ from coroctl.analysis.history.incidents.effects import RECENT_S
 from coroctl.analysis.history.incidents.episodes import is_planned
 from coroctl.analysis.history.incidents.masters import HEARSAY, awaits_answer, last_answer
 from coroctl.analysis.history.incidents.reading.facts import Fact
+from coroctl.analysis.history.incidents.shared_disks import failed_unmounts
 from coroctl.analysis.history.incidents.values import KNOWN, SERVES, STILL_DOWN
 
 if TYPE_CHECKING:
@@ -30,7 +31,6 @@ if TYPE_CHECKING:
     from coroctl.analysis.history.incidents.cases import Case
     from coroctl.analysis.history.incidents.masters import Masters
     from coroctl.analysis.history.incidents.reading.facts import Facts
-    from coroctl.analysis.history.incidents.values import Diagnosis
 
 _PROBE: Final = "address-unreachable"
 _STOPS_ANSWERS: Final = ("service", "service/in-pause", "gate-closed", "master-unreachable")
@@ -71,7 +71,7 @@ def _of_effects(case: Case, tried: Mapping[float, float]) -> Iterator[Outage]:
             yield Outage(effect.at - effect.number("seconds"), effect.at, case, is_measured=True)
         elif effect.kind in SERVES and effect.at in tried:
             yield Outage(tried[effect.at], effect.at, case)
-        elif effect.kind == "no-answer":
+        elif effect.kind == "no-answer" or (effect.kind == "no-master" and failed_unmounts(case)):
             yield Outage(effect.at, inf, case)
 
 
@@ -161,11 +161,11 @@ def _name_cause(facts: Facts, outage: Outage, parts: Sequence[Case]) -> None:
         if failures and code not in ("start", "service/in-pause"):
             _blame(case, "switchover-failed", failures)
         elif fault := next((part for part in parts if part.cause.code in _OF_SERVICE), None):
-            _set_cause(case, fault.cause, fault.nodes)
+            case.set_cause(fault.cause, fault.nodes)
     elif code in _UNEXPLAINED:
         own = (part for part in parts if part.nodes == case.nodes and not is_planned(part.cause))
         if known := next((part for part in own if not part.cause.is_symptom), None):
-            _set_cause(case, known.cause, known.nodes)
+            case.set_cause(known.cause, known.nodes)
 
 
 def _failed_starts(facts: Facts, outage: Outage) -> list[Fact]:
@@ -185,10 +185,4 @@ def _blame(case: Case, code: str, failures: Sequence[Fact]) -> None:
     # A node whose alarm still stands from an earlier failure does not log it again.
     told = {fact.node for fact in case.facts if fact.kind in ("service-failed", "promotion-failed")}
     case.effects += [failure for failure in failures if failure.node not in told]
-    _set_cause(case, cause, tuple(nodes))
-
-
-def _set_cause(case: Case, cause: Diagnosis, nodes: tuple[str, ...]) -> None:
-    case.affected = {*case.affected, *case.nodes} - set(nodes)
-    case.cause = cause
-    case.nodes = nodes
+    case.set_cause(cause, tuple(nodes))

@@ -5,7 +5,7 @@ was absent (`absences`), and its fencing (`fenced`) or a table of rules (`diagno
 `troubles`. Each fault takes in its symptoms (`episodes`). What belongs together becomes a case (`cases`), which gets
 its effects (`effects`). A drill or a maintenance becomes one case (`work`), and so does an outage of the service
 (`outages`). Whatever is left is accounted for (`outcomes`). Finally, the failures of one node are joined (`joining`),
-and each case is told as steps.
+a shared disk is named where it was at fault (`shared_disks`), and each case is told as steps.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ from coroctl.analysis.history.incidents.reading.clocks import corrected, in_orde
 from coroctl.analysis.history.incidents.reading.context import settle
 from coroctl.analysis.history.incidents.reading.facts import AT, Facts
 from coroctl.analysis.history.incidents.reading.views import views_of
+from coroctl.analysis.history.incidents.shared_disks import blame_disk
 from coroctl.analysis.history.incidents.states import states_of
 from coroctl.analysis.history.incidents.values import SERVES, STILL_DOWN, Analysis, Certainty, Incident, Step
 from coroctl.analysis.history.incidents.work import with_work
@@ -53,8 +54,8 @@ _ROUNDING_S: Final = 0.001
 _RESTARTS: Final = ("vm-restarted", "resource-restarted")
 _NEVER_PLANNED: Final = ("fenced", "fence-failed", "watchdog", "kernel-panic", "resource-failed")
 _UNHEARD: Final = "master-unknown"
-_SUBJECTS: Final = ("machine", "resource", "link", "unit", "message")
-_OWN_SUBJECTS: Final = {"alarm": ("what",), "resource-failed": ("resource", "action")}
+_SUBJECTS: Final = ("machine", "resource", "link", "unit", "message", "processes")
+_OWN_SUBJECTS: Final = {"alarm": ("what",), "resource-failed": ("resource", "action"), "corosync-stopping": ()}
 _CHANGES: Final = frozenset({
     *SERVES, "left", "back", "cut-off", "split", "log-ends", "booted", "no-quorum", "quorum-back",
     "link-down", "link-up",
@@ -87,6 +88,7 @@ def analysed(evidence: Evidence, manager: Manager | None = None) -> Analysis:
     outages = outages_of(facts, cases, masters)
     cases = joined(Ledger(facts, with_outages(facts, cases, outages)).settle())
     for case in cases:
+        blame_disk(facts, case)
         _allow_for_damage(evidence, case)
     cut_off = [episode.begin for episode in absent if episode.others_may_serve and episode.end == inf]
     if cut_off:

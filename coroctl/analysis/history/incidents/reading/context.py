@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl_widgets.logfile import times
@@ -15,6 +16,11 @@ OLD_S: Final = 7200.0
 _FINE: Final = ("ok", "cancelled", "promoted", "master")
 _FINE_PROBES: Final = ("not running", "not installed", "invalid parameter")
 """Pacemaker probes every resource on every node, also where it can never run."""
+_STILL_MOUNTED: Final = re.compile(r"\.mount (cannot be unmounted|is not unmounted|is still (mounted|in use))")
+"""The obstacles that daemon/service/stopper.py reports."""
+_DEMOTES: Final = "hand-over lease-lost service-failed"
+_GOES_ON_S: Final = 3.0
+"""A demotion ends this soon after a failed unmount if nothing waits for the mount, as with NFS."""
 
 
 class Context(NamedTuple):
@@ -47,8 +53,18 @@ def settle(facts: Facts) -> None:
         facts.replace(kind, [one._replace(kind=_kind(facts, one)) for one in facts.find(kind)])
     facts.replace("resource-failed", [one for one in facts.find("resource-failed") if not _is_harmless(one)])
     facts.add(_noted_failures(facts))
+    facts.replace("unmount-failed", [fact for fact in facts.find("unmount-failed") if _holds_up_demotion(facts, fact)])
     for kind in ("promoted", "priority", "suspended", "resumed", "marked"):
         facts.replace(kind, _each_once(facts.find(kind)))
+
+
+def _holds_up_demotion(facts: Facts, report: Fact) -> bool:
+    """Whether a master that has stopped the service reports a shared disk that it cannot unmount."""
+    if not _STILL_MOUNTED.search(str(report.fields.get("text"))):
+        return False
+    before = facts.last(f"{_DEMOTES} master service-back address-down", report.node, report.at)
+    is_demoting = before is not None and before.kind in _DEMOTES.split()
+    return is_demoting and not facts.near("address-down", report, 0, _GOES_ON_S)
 
 
 def _each_once(changes: list[Fact]) -> list[Fact]:

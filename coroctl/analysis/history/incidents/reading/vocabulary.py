@@ -71,6 +71,12 @@ EVENTS: Final = {
     "start/no-state": "new-node",
     "alarm/state-lost": "state-damaged",
     **_all("failover-waits", "alarm/takeover alarm/positions"),
+    # shared disks
+    "manager": "unmount-failed",  # `context` drops those that report something else.
+    "disk-users-terminated": "disk-users-terminated",
+    "disk-users-killed": "disk-users-killed",
+    "disk-users-spared": "disk-users-spared",
+    "taken-back": "taken-back",
     # operators
     "changed/promote": "promoted #node",
     "changed/priority": "priority #node",
