@@ -52,7 +52,7 @@ async def test_a_user_in_another_mount_namespace_is_ended_and_named(service, uni
         service = ServiceSet(service.name, units.owner, service.units, shared_disk=True, had_lease=True)
     await (service.stop(60) if how == "stop" else service.kill(PATIENT, lambda: None))
     assert (is_dead(MOUNT), is_dead(USER), is_dead(BYSTANDER)) == (True, True, False)
-    details = {"mount": "/srv/t1", "processes": f"sleep ({pid}, root)"}
+    details = {"mount": "/srv/t1", "processes": f"sleep ({pid}, nobody)"}
     assert units.owner.notes == [("disk-users-terminated", details), ("disk-users-killed", details)]
 
 
