@@ -397,7 +397,7 @@ def _shared_disk(subject: Subject) -> Iterator[Check]:
     elif use.ended:
         text = (
             f"these processes use {use.mounts} on {name}, and will be killed: {use.ended};"
-            " if your own shell is among them, run cd / in it first"
+            " if your own shell is among them, run `cd /` in it first"
         )
         yield Check(SHARED_DISK, Verdict.WARN, text)
     else:
