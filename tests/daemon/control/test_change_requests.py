@@ -302,7 +302,7 @@ async def test_what_only_the_other_node_knows(tmp_path: Path) -> None:
     [
         (DiskUse(), Verdict.PASS, "no process"),
         (DiskUse("/srv", ended="bash (7)"), Verdict.WARN, "use /srv on node1, and will be killed: bash (7)"),
-        (DiskUse("/srv", ended="bash (7)"), Verdict.WARN, "if your own shell is among them, run cd /"),
+        (DiskUse("/srv", ended="bash (7)"), Verdict.WARN, "if your own shell is among them, run `cd /`"),
         (DiskUse("/srv", ended="bash (7)", waits=True), Verdict.FAIL, "node1: bash (7); busy_disk is set to wait"),
         (DiskUse("/srv", ended="bash (7)", spared="sshd (6)"), Verdict.FAIL, "node1: sshd (6); corolistener never"),
         (DiskUse("/srv", spared="sshd (6)"), Verdict.FAIL, "first end the processes that use /srv on node1"),
