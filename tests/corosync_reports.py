@@ -18,9 +18,9 @@ GONE = "gone"
 
 class Recording(NamedTuple):
     command: str
-    """What is run on node 1."""
+    """The lab test runs this command on node 1."""
     fault: str
-    """The same in a scenario."""
+    """This line of a scenario does the same in the simulator."""
     own: tuple[str, ...]
     others: tuple[str, ...]
 

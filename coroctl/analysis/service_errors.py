@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.catalogue.alarms.daemon import DISK_HAS_FAILED
+from coroctl.catalogue.shared_disks import DISK_HAS_FAILED
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

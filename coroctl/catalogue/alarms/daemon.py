@@ -35,8 +35,6 @@ MISSING_DATA = (
     "bring those nodes back, fix replica_position there, or let the one with the newest data be master;"
     " if a node's data is gone for good: coroctl accept-data-loss NODE"
 )
-DISK_HAS_FAILED = "has failed: input/output error"
-"""How the detail of an alarm describes a shared disk that has failed. Heartbeats have no code for that."""
 _STAYS = "the alarm ends when the node serves again"
 _CLEAR = (
     "fix the cause (see the journal of the service); then clear the alarm with coroctl drill {node:node word};"

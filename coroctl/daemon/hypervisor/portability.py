@@ -36,7 +36,7 @@ def warnings(found: Metadata) -> list[str]:
         for target in hot_plugged_disks(found.live_xml, found.xml)
         if target in images
     ]
-    backends = {one.get("type") for one in shared_tree(found.xml).iterfind("devices/tpm/backend")}
+    backends = {backend.get("type") for backend in shared_tree(found.xml).iterfind("devices/tpm/backend")}
     texts += [text for backend, text in _OUTSIDE_TPM.items() if backend in backends]
     if shared_tree(found.xml).find("devices/disk//source[@fdgroup]") is not None:
         texts.append("a disk is passed to it as a file descriptor (fdgroup), so corolistener cannot start it")

@@ -15,7 +15,7 @@ from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.row import word_for
 from coroctl.changes import ChangeKind, Check, Verdict
 from coroctl.control.preflight import PORT, REASON
-from coroctl.daemon.preflight import replica_checks
+from coroctl.daemon.preflight import disk_checks, replica_checks
 from coroctl.daemon.preflight.observed import master_of, reason_of, surveyed_holder
 from coroctl.daemon.preflight.votes import afterwards, changes_list, margin, now, quorum_at_risk, votes_in_words
 from coroctl.daemon.status.facts import why_unreachable
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from coroctl.daemon.preflight.inputs import Subject
 
 VIEW, IDLE = "view", "idle"
-SHARED_DISK = "shared-disk"
 NO_MASTER = "there is no master to make the change"
 VMS_SHOWN = 8
 _CHECKED = [reason for reason, _ in ADDRESS_CHECKS]
@@ -378,32 +377,6 @@ def _systemd(subject: Subject) -> Iterator[Check]:
     yield Check("systemd", Verdict.FAIL, text)
 
 
-def _shared_disk(subject: Subject) -> Iterator[Check]:
-    """Check that the master could unmount its shared disks, and name the processes that it would end for that (U1)."""
-    use = subject.looked_up.disk_use
-    if use is None or subject.forecast.loses is None:
-        return
-    name = subject.label(subject.forecast.loses)
-    if use.why:
-        yield Check(SHARED_DISK, Verdict.WARN, f"it is unknown which processes use the disk on {name}: {use.why}")
-    elif use.spared or (use.ended and use.waits):
-        users = "; ".join(filter(None, (use.spared, use.ended if use.waits else "")))
-        why = "busy_disk is set to wait" if use.waits and use.ended else "corolistener never kills these"
-        text = (
-            f"first end the processes that use {use.mounts} on {name}: {users}; {why},"
-            " so a forced switchover would stop the service and then wait for them"
-        )
-        yield Check(SHARED_DISK, Verdict.FAIL, text)
-    elif use.ended:
-        text = (
-            f"these processes use {use.mounts} on {name}, and will be killed: {use.ended};"
-            " if your own shell is among them, run `cd /` in it first"
-        )
-        yield Check(SHARED_DISK, Verdict.WARN, text)
-    else:
-        yield Check(SHARED_DISK, Verdict.PASS, f"no process outside the service uses the disk on {name}")
-
-
 def _successor(subject: Subject) -> Iterator[Check]:
     heir = subject.forecast.gains
     is_side_effect = subject.forecast.loses is not None and heir != subject.node
@@ -454,7 +427,7 @@ def set_up(subject: Subject) -> Iterator[Check]:
 
 
 SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _current, _file, _members, _check_disks, _own_files, _idle, view)
-ROLE_MOVE: tuple[Finder, ...] = (_systemd, _shared_disk, _successor)
+ROLE_MOVE: tuple[Finder, ...] = (_systemd, disk_checks.check_disk_users, _successor)
 ROLE: tuple[Finder, ...] = (
     set_up,
     _reason,

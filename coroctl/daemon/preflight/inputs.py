@@ -160,7 +160,7 @@ class DiskUse(NamedTuple):
     waits: bool = False
     """Whether the master has `busy_disk: wait`."""
     why: str = ""
-    """Why they are not known."""
+    """This says why the processes are not known; it is empty if they are."""
 
 
 class LookedUp(NamedTuple):

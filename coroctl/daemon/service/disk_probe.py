@@ -7,7 +7,7 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING
 
-from coroctl.catalogue.alarms.daemon import DISK_HAS_FAILED
+from coroctl.catalogue.shared_disks import DISK_HAS_FAILED
 from coroctl.daemon.programs.child import Child, Program
 from coroctl.daemon.service import mounts, read_disk
 from coroctl.daemon.worker_thread import on_loop, on_thread

@@ -139,7 +139,8 @@ class ServiceSet:
             hopeless = {unit.Id for unit in self._unheeded}  # the last reload has not helped them
             if self._needs_reload or any(unit.Id not in hopeless for unit in self._not_held_back()):
                 await systemctl.reload()
-                self._needs_reload, looked_at = False, last_reload()
+                self._needs_reload = False
+                looked_at = last_reload()
                 await self.find_members()
             self._unheeded, self._looked_at = self._not_held_back(), looked_at
 

@@ -7,6 +7,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue.shared_disks import CANNOT_BE_UNMOUNTED, IS_NOT_UNMOUNTED, IS_STILL_IN_USE, IS_STILL_MOUNTED
 from coroctl.daemon.service import guard, mounts, systemctl
 from coroctl.daemon.service.disk_users import SharedMount
 from coroctl.daemon.worker_thread import on_thread
@@ -99,13 +100,13 @@ class Stopper:
             await _stop_job(name, (await systemctl.show([name]))[0])
         disks = [self._disks[name]] if name in self._disks else []
         if not (await systemctl.show([name]))[0].ended:
-            return f"{name} cannot be unmounted"
+            return f"{name} {CANNOT_BE_UNMOUNTED}"
         if guard.processes(name):
-            return f"{name} is not unmounted: umount still waits for the disk"
+            return f"{name} {IS_NOT_UNMOUNTED}: umount still waits for the disk"
         if place := await on_thread("mounts", lambda: mounts.still_mounted(disks)):
-            return f"the disk of {name} is still mounted {place}"
+            return f"the disk of {name} {IS_STILL_MOUNTED} {place}"
         if await on_thread("mounts", lambda: any(map(mounts.is_still_open, disks))):
-            return f"the disk of {name} is still in use without a mount point, as after umount -l or below an overlay"
+            return f"the disk of {name} {IS_STILL_IN_USE} without a mount point, as after umount -l or below an overlay"
         self.stuck.pop(name, None)
         self._busy_since.pop(name, None)
         self._disks.pop(name, None)
@@ -135,7 +136,7 @@ class Stopper:
         if unit.ended:
             self.stuck.pop(name, None)
         else:
-            self._is_stuck(name, f"{name} cannot be unmounted")
+            self._is_stuck(name, f"{name} {CANNOT_BE_UNMOUNTED}")
 
     def _is_stuck(self, name: str, text: str) -> None:
         if self.stuck.get(name) != text:

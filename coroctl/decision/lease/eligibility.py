@@ -137,21 +137,29 @@ def judge(ctx: StepContext) -> None:
 ROLE_EVENTS = {Role.MASTER: LogEvent.MASTER, Role.SLAVE: LogEvent.SLAVE, Role.SUSPENDED: LogEvent.SUSPENDED}
 
 
+def find_role(ctx: StepContext, survey: Survey) -> tuple[Role, Reason | None]:
+    """Return this node's role, and the reason that the log gives for it."""
+    environment = ctx.environment
+    if ctx.claim.lease_state is LeaseState.HOLDER and ctx.role_change.has_resources:
+        # During a promotion or demotion this node may still have the address: it is not suspended before that is over.
+        return (Role.MASTER, None) if ctx.role_change.serving else (Role.SLAVE, environment.reason)
+    if is_out_of_service(ctx):
+        return Role.SUSPENDED, Reason.SUSPENDED
+    if survey.quorum_lost:
+        why = Reason.HEARS_TOO_FEW if environment.quorate else Reason.NOT_QUORATE
+        return Role.SUSPENDED, why
+    return Role.SLAVE, environment.reason
+
+
 def update_role(ctx: StepContext, survey: Survey) -> None:
     """Update and log this node's role, as people read it, after the node has acted.
 
     Pause the managed VMs of a suspended node. Later, resume only VMs that this daemon has paused.
     """
     quorum.track_quorum(ctx, lost=survey.quorum_lost)
-    environment, role_change = ctx.environment, ctx.role_change
-    role, why = Role.SLAVE, environment.reason
-    if ctx.claim.lease_state is LeaseState.HOLDER and role_change.has_resources:
-        # During a promotion or demotion this node may still have the address: it is not suspended before that is over.
-        role, why = (Role.MASTER, None) if role_change.serving else (role, why)
-    elif is_out_of_service(ctx):
-        role, why = Role.SUSPENDED, Reason.SUSPENDED
-    elif survey.quorum_lost:
-        role, why = Role.SUSPENDED, Reason.HEARS_TOO_FEW if ctx.environment.quorate else Reason.NOT_QUORATE
+    environment = ctx.environment
+    role_change = ctx.role_change
+    role, why = find_role(ctx, survey)
     # A coordinator holds the lease, and neither has the address nor may have it.
     coordinates = ctx.claim.lease_until() > ctx.now and not role_change.has_resources and environment.unfit is not None
     paused = role is Role.SUSPENDED if ctx.instance.counter_stored else environment.paused

@@ -34,7 +34,7 @@ def note_membership(ctx: StepContext, report: Membership) -> None:
     """Record what corosync reports. During the grace, withhold the views without quorum through which it passes."""
     environment = ctx.environment
     if is_in_grace(environment) and not report.quorate:
-        # The members must stay, too: by the lone view, every node whose daemon is silent would be lost, and be fenced.
+        # The members stay, too: handovers, changes of the file and the placement of VMs go by them.
         ctx.environment = environment._replace(withheld_members=report.members)
     else:
         ctx.environment = _with_view(environment, report.members, quorate=report.quorate)

@@ -215,7 +215,7 @@ class Effects:
         begun = [one for one in said[-1:] if one.kind == "hand-over"]
         until = gap.successor.at + SLACK_S if gap.successor else inf
         stopped = "address-down unmount-failed"
-        return [one for one in begun if gap.is_brief or self._facts.first(stopped, gap.former, one.at, until)]
+        return [fact for fact in begun if gap.is_brief or self._facts.first(stopped, gap.former, fact.at, until)]
 
     def _left_at(self, gap: Gap) -> float:
         return next((one.at for one in self._hand_over(gap)), gap.begin)

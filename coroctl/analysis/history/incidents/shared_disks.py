@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.history.incidents.causes.diagnoses import MOST_CITED, diagnosis
 from coroctl.analysis.history.incidents.episodes import is_planned
 from coroctl.analysis.history.incidents.values import KNOWN
+from coroctl.catalogue.shared_disks import DISK_HAS_FAILED
 
 if TYPE_CHECKING:
     from coroctl.analysis.history.incidents.cases import Case
@@ -20,8 +21,7 @@ _UNMOUNT_STEPS: Final = (
     "unmount-failed",
     "taken-back",
 )
-_HAS_FAILED: Final = re.compile(r"the disk of (.+) has failed: input/output error")
-"""What daemon/service/disk_probe.py reports."""
+_HAS_FAILED: Final = re.compile(f"the disk of (.+) {re.escape(DISK_HAS_FAILED)}")
 _EXPLAINED_BY_FAILURE: Final = ("service", "service/no-start", "promotion", "switchover-failed", "disk-failed")
 
 

@@ -39,7 +39,7 @@ class Part(NamedTuple):
 
 
 class ServiceProfile(NamedTuple):
-    """One host's service."""
+    """The measurement of one host's service, which the master sends to its standbys for comparison."""
 
     setting: str = ""
     """The value of the key `service` that the host uses."""

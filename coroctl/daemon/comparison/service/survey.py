@@ -28,7 +28,7 @@ _IMPLIED_OPTIONS = frozenset({"", "defaults", "rw", "noauto"})
 
 
 class SurveyOrder(NamedTuple):
-    """What is to be measured."""
+    """The service that a `Surveyor` is to measure, with the names and addresses that are no differences."""
 
     setting: str
     service: Members

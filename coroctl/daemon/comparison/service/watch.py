@@ -55,7 +55,7 @@ class ServiceSituation(NamedTuple):
     """The node to compare with; None if this one is the master."""
     master_names: Sequence[str] = ()
     names: Sequence[str] = ()
-    """As in `Situation`."""
+    """`accepted_differences` may call a node by its name or its ID. Warnings use the first of these."""
     accepted: Sequence[Accepted] = ()
     endpoints: Sequence[tuple[str, int]] = ()
     """Without the key `service`, the units that listen at these addresses and ports are compared."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.catalogue.shared_disks import UNMOUNT_OBSTACLES
 from coroctl_widgets.logfile import times
 
 if TYPE_CHECKING:
@@ -16,8 +16,6 @@ OLD_S: Final = 7200.0
 _FINE: Final = ("ok", "cancelled", "promoted", "master")
 _FINE_PROBES: Final = ("not running", "not installed", "invalid parameter")
 """Pacemaker probes every resource on every node, also where it can never run."""
-_STILL_MOUNTED: Final = re.compile(r"\.mount (cannot be unmounted|is not unmounted|is still (mounted|in use))")
-"""The obstacles that daemon/service/stopper.py reports."""
 _DEMOTES: Final = "hand-over lease-lost service-failed"
 _GOES_ON_S: Final = 3.0
 """A demotion ends this soon after a failed unmount if nothing waits for the mount, as with NFS."""
@@ -60,7 +58,8 @@ def settle(facts: Facts) -> None:
 
 def _holds_up_demotion(facts: Facts, report: Fact) -> bool:
     """Whether a master that has stopped the service reports a shared disk that it cannot unmount."""
-    if not _STILL_MOUNTED.search(str(report.fields.get("text"))):
+    text = str(report.fields.get("text"))
+    if not any(f".mount {obstacle}" in text for obstacle in UNMOUNT_OBSTACLES):
         return False
     before = facts.last(f"{_DEMOTES} master service-back address-down", report.node, report.at)
     is_demoting = before is not None and before.kind in _DEMOTES.split()
