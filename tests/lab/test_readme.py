@@ -65,7 +65,7 @@ def test_the_demo_shows_a_failover_and_leaves_nothing():
 
 @pytest.mark.thorough
 def test_the_common_commands_work_on_a_node_and_check_from_outside(make_lab, tmp_path):
-    listed = {command.partition(" [")[0] for command in re.findall(r"(?m)^\| `(coroctl[^`]*)`", README)}
+    listed = {f"coroctl{words}" for words in re.findall(r"(?m)^ +coroctl --host \S+(.*?) +#", README)}
     assert listed - set(TYPED) == {"coroctl", "coroctl log --all-nodes -f"}
     lab = make_lab(Wanted(listener=True, ssh=True, lease_ms=3000, token_ms=3000))
     (tmp_path / "coroctl").mkdir()

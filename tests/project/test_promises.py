@@ -16,7 +16,7 @@ TOP = Path(__file__).parents[2]
 PROMISES = {
     "address moves in about a second": "test_the_master_loses_its_power",
     "majority lease, enforced by the kernel, prevents split brain": "test_the_master_is_isolated_silently",
-    "even if all of its processes hang": "test_the_whole_node_is_frozen",
+    "even if all of the master's processes hang": "test_the_whole_node_is_frozen",
     "restart libvirt VMs": "test_a_snapshot_a_second_disk_nvram_and_tpm_survive_moves_and_a_power_cut",
     "shows quorum, links, alarms and logs": "test_the_console_lives_through_the_daemons_freeze_and_end",
     "including [Pacemaker]": "test_what_pacemaker_knows_is_told",
@@ -26,14 +26,16 @@ PROMISES = {
     "if a hypervisor can pause the nodes": "test_the_next_master_waits_until_the_former_one_is_fenced",
     "IPv4 and IPv6 addresses": "test_all_addresses_leave_a_frozen_node",
     "two hosts and a small witness": "test_the_other_host_has_every_commit_after_the_master_loses_power",
-    "the master loses its uplink": "test_the_uplink_of_the_master_loses_carrier",
-    "upgraded one node at a time": f"test_a_rolling_upgrade_costs_one_switchover[{LAST_RELEASE}]",
-    "Installation starts nothing": "test_an_ordinary_lab_has_it_and_runs_nothing_of_it",
+    "loses its uplink": "test_the_uplink_of_the_master_loses_carrier",
     "One command turns Debian hosts": "test_the_readmes_command_makes_a_cluster_that_survives_a_power_cut",
     "tested recipes": "test_no_commit_is_lost_with_a_lagging_successor_or_a_primary_that_runs_on",
-    "Common commands": "test_the_common_commands_work_on_a_node_and_check_from_outside",
-    "Follow the merged logs of all nodes": "test_following_the_logs_of_all_nodes_through_a_restart",
+    "the list of nodes": "test_the_common_commands_work_on_a_node_and_check_from_outside",
+    "the merged logs of all nodes": "test_following_the_logs_of_all_nodes_through_a_restart",
     "first shows its effects": "test_a_dry_run_changes_nothing_and_a_lost_terminal_stops_nothing",
+}
+PROMISES_OF_THE_GUIDE = {
+    "Installation starts nothing": "test_an_ordinary_lab_has_it_and_runs_nothing_of_it",
+    "The only downtime is then a single switchover": f"test_a_rolling_upgrade_costs_one_switchover[{LAST_RELEASE}]",
 }
 GUARANTEES = {
     "P1": "test_the_master_is_isolated_silently",
@@ -56,6 +58,11 @@ def test_the_readme_makes_them():
     assert [promise for promise in PROMISES if promise not in readme] == []
 
 
+def test_the_guide_makes_them():
+    guide = " ".join(word for page in (TOP / "docs/guide").glob("*.md") for word in page.read_text().split())
+    assert [promise for promise in PROMISES_OF_THE_GUIDE if promise not in guide] == []
+
+
 def test_every_guarantee_is_listed():
     assert re.findall(r"(?m)^\| \*\*(P\w+)\*\*", (TOP / "docs/internals/lease.md").read_text()) == list(GUARANTEES)
 
@@ -71,4 +78,5 @@ def lab_tests_of(stage):
 def test_make_test_runs_the_main_job_and_the_soak_begins_with_the_rest(monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     assert set(MAIN_JOB) - lab_tests_of(tiers.TEST.stages[0]) == set()
-    assert {*PROMISES.values(), *GUARANTEES.values()} - lab_tests_of(tiers.SOAK.stages[0]) == set(MAIN_JOB)
+    promised = {*PROMISES.values(), *PROMISES_OF_THE_GUIDE.values(), *GUARANTEES.values()}
+    assert promised - lab_tests_of(tiers.SOAK.stages[0]) == set(MAIN_JOB)
