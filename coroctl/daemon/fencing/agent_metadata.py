@@ -1,4 +1,8 @@
-"""Finds out from a fence agent's metadata whether its `off` and `status` can prove that a node is fenced."""
+"""Finds out from a fence agent's metadata whether its `off` and `status` can prove that a node is fenced.
+
+A program is asked for `action=metadata` only if it contains the text `<actions>` or uses the fence-agents Python
+library. So a wrapper script is not asked, and hides the agent that it calls.
+"""
 
 from __future__ import annotations
 

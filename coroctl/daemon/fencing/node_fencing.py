@@ -3,6 +3,8 @@
 fence_conf is read anew for each call of an agent, and the agent's timeouts bound the call. A result that is not known
 is reported as not proven. The loop feeds the watchdog several times per timeout, while the VM core allows it. So a loop
 that hangs feeds nothing. The device is not even opened before that is allowed, because opening feeds it.
+
+The event `watchdog-armed` gives the longest time from a feed to the reset as `resets_within_ms`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Tries the virtual IPs and the service's ports as a client does, from a node that is not the master.
 
 A failure that repeats is a warning. decision/probes.py decides whether the results move the role.
+
+A probe is reset before the connection is established. The server sees it only if this daemon stalls for 200 ms at that
+moment.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A service reads the lease and the clock as it starts (`guard.py may-start`). Other units cannot run a command first:
 they need the file `guard.PERMIT`, which the daemon creates for a start, and which the daemon or the guard removes.
+
+A member that runs on a standby anyway, as after `mount`, is stopped within a minute. After a change of `service`, the
+old units stay held back on the other nodes for as long as the master keeps them.
 """
 
 from __future__ import annotations

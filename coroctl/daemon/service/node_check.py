@@ -1,6 +1,9 @@
 """Runs `node_check` on this node again and again, and reports when the result has changed for good (services.md).
 
 An unchanged result is no event, so it costs the core and the heartbeats nothing.
+
+After a start of the daemon, a standby cannot become master before its first success. A master keeps its role unless the
+check fails.
 """
 
 from __future__ import annotations

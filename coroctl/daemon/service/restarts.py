@@ -3,6 +3,8 @@
 A restart lasts from the first look that sees it until the service's checks pass again. Meanwhile a failed check is no
 failure, unless the time is up. Each phase has its limit, and members may wait for each other, so the latest one counts.
 What systemd does for `Restart=` begins no restart, or a crash loop would be excused.
+
+Each limit counts from the look that first sees its phase.
 """
 
 from __future__ import annotations

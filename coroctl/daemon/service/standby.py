@@ -2,6 +2,10 @@
 
 Nothing in the core waits for it, except the start of the service. A unit belongs to the standby service for as long as
 it has the drop-in below, so units of an earlier configuration or run of the daemon are found and stopped, too.
+
+The units start once the service is confirmed to have ended on this node. They never delay the blocking of the virtual
+IP or the release of a lease. If they survive being killed, the promotion fails. A node with priority 0 runs them only
+if they are installed.
 """
 
 from __future__ import annotations
