@@ -1,4 +1,7 @@
-"""Decode a file that a person has written in any editor. Not for corosync.conf, which corosync reads as bytes."""
+"""Decode a file that a person has written in any editor. Not for corosync.conf, which corosync reads as bytes.
+
+So config.toml and fence.conf may have a byte order mark, UTF-16 or UTF-32, bare CRs and no-break spaces.
+"""
 
 from __future__ import annotations
 

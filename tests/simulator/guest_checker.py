@@ -1,6 +1,6 @@
 """Checks that a healthy guest is never harmed: while nothing fails, only an operator has one powered off.
 
-The exceptions are the limits in docs/reference/libvirt.md: a migration during which libvirtd or a daemon restarts, and
+The exceptions are the limits in docs/reference/limits.md: a migration during which libvirtd or a daemon restarts, and
 a VM that an operator moves while it does not run.
 """
 

@@ -2,6 +2,9 @@
 
 A value may be a password, so no message quotes one, and a value is cut at a comment only where that cannot change what
 an agent was given successfully.
+
+A trailing comment is therefore recognised only after a tab, a section header, or the value of `agent`, `cuts`,
+`timeout_s`, `ip`, `ipaddr` or `ipport`. Elsewhere it is part of the value, with a warning.
 """
 
 from __future__ import annotations

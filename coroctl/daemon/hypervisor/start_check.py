@@ -1,6 +1,14 @@
 """Says what this node lacks to start a VM, from the answers of its storage, of QEMU, of libvirt and of the kernel.
 
 Each reason is a noun phrase that continues `types.LACKS`. An error or a silence is a reason, too.
+
+The checks are:
+
+- Disks and backing chains are opened as QEMU's user, without a lock, and their format is never guessed. A server that
+  needs credentials, or is of a kind that cannot be opened that way, gets only a TCP connection.
+- Host devices, swtpm, huge pages, bridges and secrets must exist, and networks and pools must be active.
+- QEMU must run, and libvirt must accept the machine type, the CPU model, the firmware and devices without a backend.
+- The VM's name, and a fixed VNC or SPICE port, must be free.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 A new reason counts only if it is found again a few seconds later, with every question put anew. An image that a guest
 is writing to can look damaged for a moment, and a base image may have been deleted because nothing needs it any more.
+
+A missing file or a dead mount is reported within about 15 s, and a hung mount within 30 s. A failed server or drive
+takes 45 s, and 10 s more for each further one. A library that QEMU lacks takes 75 s, and an image that was changed in
+place 10 minutes.
 """
 
 from __future__ import annotations

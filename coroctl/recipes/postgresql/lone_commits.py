@@ -1,6 +1,9 @@
 """This copy's own record of the commits that it has acknowledged without a standby.
 
 It keeps them from being overwritten if the cluster forgets them. docs/internals/postgresql-rules.md has the argument.
+
+After a crash, queries on a held copy can miss commits that waited for a standby during a checkpoint. They are in its
+data, and appear when it is promoted.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Tells whether the role may have opened a port that was not seen open before the promotion."""
+"""Tells whether the role may have opened a port that was not seen open before the promotion.
+
+If it may have, a port is compared only if it was open on some host before that host became master.
+"""
 
 from __future__ import annotations
 

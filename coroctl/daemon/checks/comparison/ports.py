@@ -2,6 +2,9 @@
 
 The SYN goes to this host's own address, since only the master may receive anything at a virtual IP. A standby answers
 with a reset, but so may a firewall. A raw socket tells them apart: it gets only what the firewall has let through.
+
+Ports are tried one at a time, and less often on the master, so closing one on all hosts can warn briefly. A closed port
+that raises no warning is tried again after `REST_S`, and an accepted one never.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""Finds the routes that replies from the virtual IPs would take. Blocks, and sends nothing."""
+"""Finds the routes that replies from the virtual IPs would take. Blocks, and sends nothing.
+
+Clients are found in open TCP connections and in the last day of `ip tcp_metrics`, and are grouped into /24 or /64
+networks. Only the first `ROWS_MAX` rows of each kernel table are read. Of several gateways, the lowest is compared. In
+IPv4 rules, `suppress_prefixlength`, `blackhole` and `unreachable` are ignored. Nexthop objects are not seen with
+`nexthop_compat_mode=0`.
+"""
 
 from __future__ import annotations
 

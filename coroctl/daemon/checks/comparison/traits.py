@@ -1,4 +1,15 @@
-"""What clients depend on in a host, which of it came with the master's role, and what a standby lacks. Pure."""
+"""What clients depend on in a host, which of it came with the master's role, and what a standby lacks. Pure.
+
+The kinds of differences that a standby can have are:
+
+- `route`: the route to clients is missing or different, or its gateway does not answer.
+- `mtu`, `frames`: the virtual IP's device has a smaller MTU, or loses full-size packets.
+- `forwarding`: IP forwarding is off.
+- `hook`: a hook is missing or cannot run.
+- `port`: a firewall blocks a port of the service.
+
+A setting that a `demote` hook removes is reported, too, if the master had it before its promotion.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 A path may as well be part of a URL, or something that the program creates. So it counts only if its place, its name or
 its option shows what it is for.
+
+That is a guess, unless the path is a program, an interpreter's script or the operand of `test`. A guess makes the
+standby not ready, but does not stop a set-up or a change of the configuration.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Starts the readiness checks, and tells them what applies to this node at the moment."""
+"""Starts the readiness checks, and tells them what applies to this node at the moment.
+
+After a resume, a standby repeats the checks and its `node_check` at once, and `ok-to-stop` promises no handover to it
+until they have a result.
+"""
 
 from __future__ import annotations
 

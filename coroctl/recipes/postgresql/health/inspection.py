@@ -1,4 +1,8 @@
-"""Looks for what is wrong with a server that runs and replicates, but would show only at its next start or failure."""
+"""Looks for what is wrong with a server that runs and replicates, but would show only at its next start or failure.
+
+`findings` says how often this runs, and for how long a finding must last. Settings and pg_hba.conf rules are compared
+with the master's, except for the paths and addresses that are specific to a node.
+"""
 
 from __future__ import annotations
 

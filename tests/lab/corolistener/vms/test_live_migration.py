@@ -258,7 +258,7 @@ def test_the_target_is_switched_off_while_a_machine_is_copied(vm_cluster: VmClus
 def test_a_restart_of_libvirtd_ends_a_migration_whose_target_has_died_before_its_first_answer(
     vm_cluster: VmCluster,
 ) -> None:
-    """The source's libvirtd sends no keepalives while it connects, and waits for ever (docs/reference/libvirt.md)."""
+    """The source's libvirtd sends no keepalives while it connects, and waits for ever (docs/reference/limits.md)."""
     cluster, one = vm_cluster.cluster, case(vm_cluster)
     marks = cluster.marks()
     cluster.lab.freeze(one.target, "libvirtd")

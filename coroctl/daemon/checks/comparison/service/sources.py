@@ -1,6 +1,9 @@
 """Says which files and directories make up a unit, and which files in them do not count.
 
 A path is taken only if it is clearly the service's own: a wrong guess would be a warning on a healthy cluster.
+
+A member's configuration is what its commands name in /etc, its `ConfigurationDirectory=`, and /etc/NAME, NAME.d and
+NAME.conf for the names of the unit and its programs. Comments in these files count.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Measures the master's service for the standbys, and on a standby keeps its differences as a warning."""
+"""Measures the master's service for the standbys, and on a standby keeps its differences as a warning.
+
+A warning follows a change within about 40 s, and is withheld while `maintenance --all` is at the node. A missing mount
+unit makes the standby not ready instead, so an update that removes a mount stops `maintenance --all` unless it has
+`--force ready`.
+"""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 STORED_S = 5
 """A change takes about a second to reach the inventory (docs/reference/limits.md), and a batch makes many at once."""
 WARNED_S = 15
-"""The longest that a warning may take, which is that of a missing file (docs/reference/limits.md)."""
+"""The longest that a warning may take, which is that of a missing file (daemon/hypervisor/start_watch.py)."""
 RESTARTED_S = 30
 """Until corolistener has booted the VMs again that a last step has stopped."""
 SCRIPTS_AT_ONCE = 4
