@@ -54,7 +54,7 @@ def test_every_forceable_check_in_the_code_is_accepted():
 def test_every_check_that_the_manual_calls_forceable_is_accepted():
     page = (TOP / "docs/reference/checks.md").read_text()
     tables = page[page.index("These checks can be forced") : page.index("## Drills")]
-    rows = re.findall(r"(?m)^\| (`.*?`) \|.*(?<!\| yes )\|$", tables)
+    rows = re.findall(r"(?m)^\| (`.*?`) \|.*(?<!\| no )\|$", tables)
     names = {name for row in rows for name in re.findall("`(.*?)`", row)}
     assert names >= {"database", "archive", "rejoin", "one-node"}
     assert names - FORCEABLE == set()

@@ -192,7 +192,10 @@ def question_bytes(question: Question) -> bytes:  # noqa: C901 - one case for ea
 
 
 def _setting_row(setting: str | bytes) -> dict[str, str]:
-    """Without its comments and compressed, a file fits into a question. Earlier releases hang up on a "draft"."""
+    """Without its comments and compressed, a file fits into a question. Earlier releases hang up on a "draft".
+
+    There is room for 2,800 compressed bytes, which is ample for 16 nodes. A larger file needs ``--force hosts``.
+    """
     if isinstance(setting, str):
         return {"setting": setting}
     packed = base64.b85encode(zlib.compress(re.sub(rb"(?m)^[ \t]*#.*", b"", setting), 9)).decode()
