@@ -3,6 +3,9 @@
 The daemon's `event_log.log_query` has already checked the argument. The process prints ``{"lines": [[TIME or null,
 TEXT], ...]}``, the last time with ``"last": true``; or ``{"error": TEXT}``. TIME is null if the line does not begin
 with a time; ``[null, null]`` stands for omitted lines.
+
+The daemon names a fixed path, which is never read through a symbolic link. The process has a low priority, and limits
+on its memory and processor time.
 """
 
 from __future__ import annotations
