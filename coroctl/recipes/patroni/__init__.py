@@ -1,6 +1,9 @@
 """Patroni and etcd keep PostgreSQL, and the virtual IP follows Patroni's primary (docs/guide/patroni.md).
 
 The recipe has units, ports and folders of its own, so an etcd or a Patroni that the host already has is not touched.
+
+``init`` gives such a cluster the long lease, so that a short network pause does not take the virtual IP away. That
+delays no failover, because Patroni's ``ttl`` is at least 20 s.
 """
 
 from __future__ import annotations
