@@ -33,6 +33,8 @@ class LogName(Enum):
     NEARBY = "nearby"
     """The rare lines of all programs around a fault that began at `since`. Only root may ask for them.
 
+    They can contain secrets, and a user's group on one node grants nothing on another.
+
     This must be a name and not an option: an earlier release refuses an unknown name, and so relays it for nobody.
     """
     EVENTS = "events"
