@@ -1,4 +1,4 @@
-"""``make bench``: measures the figures of numbers.md, and prints them as Markdown tables. It needs root."""
+"""``make bench``: measures the published figures, and prints them as Markdown tables. It needs root."""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ class Cost(NamedTuple):
 
 
 class Measured(NamedTuple):
-    """A row of the table in docs/reference/numbers.md."""
+    """A row of the table that `tests.bench` prints."""
 
     what: str
     value: str

@@ -1,6 +1,6 @@
 """The recipe postgresql-replicated beside Patroni, with a busy database on disk; a part of ``make bench``.
 
-One lab runs at a time. docs/reference/numbers.md describes the method. A round that goes wrong is reported and not
+One lab runs at a time. tests/bench/README.md describes the method. A round that goes wrong is reported and not
 repeated, and the next one gets a new lab. Patroni with its default timing takes part only in the power cut and the
 network pause; ``--only pause,power`` measures just those.
 """

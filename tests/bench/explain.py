@@ -24,7 +24,7 @@ OTHERS = (
 
 
 def table(count: int = 1_000_000) -> list[Row]:
-    """Rows for the table in docs/reference/numbers.md."""
+    """Return the rows that `tests.bench` prints."""
     return [
         Row(f"`explain` of {count:,} lines, {what} known: CPU", f"{_cpu_s(count, every):.1f} s")
         for what, every in (("one in 100", 100), ("all", 1))

@@ -50,7 +50,7 @@ def large(fencing: str = "agent") -> tuple[Snapshot, VmList]:
 
 
 def table() -> list[tuple[str, str, str, str]]:
-    """Rows of the table in docs/reference/numbers.md."""
+    """Return the rows that `tests.bench` prints."""
     cases = (("the master", "agent", 1), ("a standby", "agent", 5), ("the master, with a 60 s watchdog", "watchdog", 1))
     rows = []
     for what, fencing, node in cases:

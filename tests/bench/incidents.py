@@ -73,7 +73,7 @@ def story(logs, weeks, *_):
 
 
 def table() -> list[Row]:
-    """Rows for the table in docs/reference/numbers.md."""
+    """Return the rows that `tests.bench` prints."""
     (week_s, lines, found), (ten_s, _, ten_found) = (_opening(weeks) for weeks in (1, 10))
     idle, busy = (median(_first_frame_s(weeks) for _ in range(ROUNDS)) for weeks in (0, 10))
     (file_s, week_mib), (_, ten_mib) = (_why(weeks) for weeks in (1, 10))

@@ -28,7 +28,7 @@ OPERATIONS = 200
 
 
 def table() -> list[tuple[str, str, str, str]]:
-    """Rows of the table in docs/reference/numbers.md."""
+    """Return the rows that `tests.bench` prints."""
     whole = inventory()
     with tempfile.TemporaryDirectory() as folder:
         size, core_s, disk_s = promotion(whole, Path(folder) / "promoted.db")

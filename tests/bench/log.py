@@ -47,7 +47,7 @@ OTHERS = (Viewer("less", ("less", "+G")), Viewer("lnav", ("lnav", "-t")))
 
 
 def table(mib: int = 1024, follow_s: float = 20.0) -> list[Row]:
-    """Rows for the table in docs/reference/numbers.md."""
+    """Return the rows that `tests.bench` prints."""
     with tempfile.TemporaryDirectory(prefix="coroctl-bench", dir="/var/tmp") as folder:
         path = Path(folder) / "corosync.log"
         _write(path, mib)

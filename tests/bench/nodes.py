@@ -87,7 +87,7 @@ class Many:
 
 
 def table() -> list[Row]:
-    """Rows for the table in docs/reference/numbers.md; the aims are twice those of sixteen live nodes."""
+    """Return the rows that `tests.bench` prints; the aims are twice those of sixteen live nodes."""
     frames = []
     for _ in range(FRAMES):
         console = OnAPty(COMMAND)

@@ -19,7 +19,7 @@ MEMORY_MIB = 1024
 
 
 def table() -> list[tuple[str, str, str, str]]:
-    """Rows of the table in docs/reference/numbers.md."""
+    """Return the rows that `tests.bench` prints."""
     total_s, longest_s, steps = place()
     return [
         (
