@@ -1,4 +1,7 @@
-"""Read and write the items of the key accepted_differences, which have the form ``NODE:KIND:SUBJECT``."""
+"""Read and write the items of the key accepted_differences, which have the form ``NODE:KIND:SUBJECT``.
+
+The kinds that concern the service also apply while the named node is master.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Choose the lease and the token of a new cluster, and say what a long lease means for the service network's checks."""
+"""Choose the lease and the token of a new cluster, and say what a long lease means for the service network's checks.
+
+A service has data if it mounts a block device or has a replica. Its token is left alone if pcs, crmsh or Proxmox VE
+manages the file. A change of the lease affects `network_grace_ms` at once, and the lease itself only at the next change
+of master.
+"""
 
 from __future__ import annotations
 

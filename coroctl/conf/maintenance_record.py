@@ -1,4 +1,8 @@
-"""Read and write the value of a node's key `maintenance`, such as ``out since=7.42 rolling``."""
+"""Read and write the value of a node's key `maintenance`, such as ``out since=7.42 rolling``.
+
+The first word is the stage. ``since=`` is the VM inventory's position when the maintenance began. With ``maintenance
+--all``, the record also has ``rolling``, and ``boot=`` identifies the boot in which the command was started.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Notices an edit of CloudIpDev or CloudMask, so that a standby is prepared with the new value before it takes over."""
+"""Notices an edit of CloudIpDev or CloudMask, so that a standby is prepared with the new value before it takes over.
+
+The master keeps the addresses that it has, also across a restart of the daemon.
+"""
 
 from __future__ import annotations
 

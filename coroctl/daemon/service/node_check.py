@@ -4,6 +4,8 @@ An unchanged result is no event, so it costs the core and the heartbeats nothing
 
 After a start of the daemon, a standby cannot become master before its first success. A master keeps its role unless the
 check fails.
+
+Without `node_check_fall`, the pause between runs is halved while a new result is being confirmed.
 """
 
 from __future__ import annotations
