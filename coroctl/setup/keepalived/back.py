@@ -3,6 +3,9 @@
 keepalived takes the addresses on a suspended standby, whose rules block them until the master is suspended, too. So two
 hosts never answer, and no ssh connection is needed while nobody does. The rules cannot hold back a notify script, which
 may promote a database, so this way is open only if those scripts do no more than report.
+
+With a service, it is open only if that ran on this host as keepalived's standby, consists of .service units, has no
+replica, and is not needed for keepalived to become master.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""The conversation with node.sh on one connection: what to watch, when to use sudo, the clock, and requests."""
+"""The conversation with node.sh on one connection: what to watch, when to use sudo, the clock, and requests.
+
+If the node has coroctl, the script streams its status, or polls a release that cannot stream every 3 s. Otherwise it
+polls corosync's tools every second, crm_mon every 2 s and /etc/pve every 3 s. Until the user opens a cluster on the
+wall, its latencies and token counters are read only once a minute.
+"""
 
 from __future__ import annotations
 

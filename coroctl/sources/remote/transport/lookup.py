@@ -1,4 +1,9 @@
-"""Make routes that respect the user's configuration of ssh. These functions block: they run ``ssh -G``."""
+"""Make routes that respect the user's configuration of ssh. These functions block: they run ``ssh -G``.
+
+A node is tried by its name, by that name in the first host's domain, at its address in /etc/pve/.members, and at its
+corosync addresses. Finally, the first two addresses are tried through the first host, if the node is online and has no
+proxy, but not with --ssh.
+"""
 
 from __future__ import annotations
 
