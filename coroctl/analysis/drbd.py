@@ -2,6 +2,11 @@
 
 The agent has four levels, its parameter ``adjust_master_score``; see ``drbd_update_master_score`` in its source. The
 scores of other agents mean other things, so nothing here applies to them.
+
+The fourth level means that a copy is up to date, the second that it is behind, and the first or third that it has lost
+a peer. A diskless client has one less than the third or fourth. A primary keeps the fourth level whatever becomes of
+its peers. With three or more nodes, a secondary has the third level while any of its peers is down. What is colocated
+with the primary counts as lost with it, but colocation sets are not followed.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 The cluster survives if it keeps quorum, and if its service, commits and VMs go on without an operator. The verdict,
 `can_lose`, the metrics, the preflights and a forecast's "after that" all ask `fatal`.
+
+If it is unclear who would get a quorum device's votes, the current votes count. A shared disk counts if the service
+includes one on any online host, although a next master whose service lacks it would start without waiting.
 """
 
 from __future__ import annotations

@@ -1,6 +1,10 @@
 """Find in a journal's entries the run of the service that has failed, and its own error. Pure.
 
 A wrong quotation misleads more than a missing one. So only a unit's latest run counts, and of that only the end.
+
+A fatal error or an exception is preferred. HTTP requests, warnings, stack frames and summaries are skipped. Without
+such a line, or after SIGKILL, systemd's message is quoted. Nothing is quoted if the unit has started again, was stopped
+on request, or exited with 0.
 """
 
 from __future__ import annotations

@@ -2,6 +2,11 @@
 
 Yes means that the cluster keeps quorum, and that everything it runs now keeps running or is taken over without an
 operator. A known obstacle makes it no; otherwise anything that is not known makes it unknown.
+
+The obstacles are: a lost quorum, or two nodes without a link; a service, VM or resource that would stay down; a next
+master that has failed before; a change, recovery or transition in progress; a quorum that would depend on another node
+in maintenance; and too few current copies of the data. Pacemaker's standby mode is no maintenance, since a node may be
+kept in it just for its vote.
 """
 
 from __future__ import annotations

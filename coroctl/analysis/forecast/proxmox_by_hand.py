@@ -1,6 +1,9 @@
 """Choose the command that migrates each guest of Proxmox VE that HA will not move. coroctl never runs them. Pure.
 
 The options and the refusals are those of ``qm migrate`` and ``pct migrate`` in releases 8 and 9.
+
+The best target is one to which nothing must be copied, and then the one with the most free memory after all other
+moves.
 """
 
 from __future__ import annotations

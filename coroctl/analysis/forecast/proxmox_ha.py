@@ -1,4 +1,9 @@
-"""Work out what the HA manager of Proxmox VE does with the guests of nodes that go, while the others keep quorum."""
+"""Work out what the HA manager of Proxmox VE does with the guests of nodes that go, while the others keep quorum.
+
+After a failure, HA guests are recovered in about two minutes. At a shutdown with the policy migrate, VMs migrate live
+and containers restart; with failover, guests are recovered as after a failure. The default policy keeps them stopped
+during a reboot.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
 """Decide from its configuration whether a guest of Proxmox VE can migrate to other nodes, or be recovered there.
 
 HA chooses a node without regard to disks and devices, so a guest must be able to run on each node that it may choose.
+
+Shared storage allows both. Replicated disks do too, but a recovery has only the data of the last replication. Other
+local disks prevent a recovery, and make a migration uncertain, since they must be copied. A local CD image, a host
+device, an unshared path, and a storage or mapping that a candidate lacks prevent both. A linked clone on local storage,
+a mapped device that cannot migrate live, and a lock prevent a migration; only some locks prevent a recovery.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Choose the logs in a directory or an archive, and keep them in memory, compressed.
 
 They cannot be evaluated as they pass: a later member may state the year or the time zone, and a pipe is read only once.
+
+Hidden files, unfamiliar files in copies of system directories, and summaries such as analysis.txt are skipped, unless
+the user names them.
 """
 
 from __future__ import annotations

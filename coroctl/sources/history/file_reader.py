@@ -1,4 +1,9 @@
-"""Read sent logs, each in its order, its year and its time zone."""
+"""Read sent logs, each in its order, its year and its time zone.
+
+A missing year or date comes from the other logs, the report's date or the modification time. A system log is sorted by
+time unless systemd or the time daemon has logged a step of the clock. In corolistener's file, a step of up to 12 hours
+counts if a later term has an earlier time.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Choose the time zones in which log files are read and shown. A zone is a value of TZ; None is this host's own."""
+"""Choose the time zones in which log files are read and shown. A zone is a value of TZ; None is this host's own.
+
+A log without a zone gets that of the host's other logs, TZ, other nodes' logs or this computer, in that order. Times
+are shown in the zone of TZ, or else in that of the logs.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """The time that a line begins with, times as people type them, and the place in a file where a time is reached.
 
 Times are seconds since 1970. If a line or a person names no time zone, the host's own is used.
+
+The timestamps of corosync, Pacemaker, English syslog and journalctl are known, except journalctl's formats
+short-monotonic, short-delta, cat, export and json-pretty.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Answer a question about a cluster with corolistener: simulate it, and read the forecast off the result."""
+"""Answer a question about a cluster with corolistener: simulate it, and read the forecast off the result.
+
+A start of a VM is assumed to fail on a node that reports a lack for it, although a real recovery still tries that node
+as a last resort. Free memory is reported to within 5 %. A recovery that is already in progress is left out.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Find out what the failure of a link means for the virtual IPs that share its device (S2, L16)."""
+"""Find out what the failure of a link means for the virtual IPs that share its device (S2, L16).
+
+The device is assumed to keep its carrier, which is the slower case. Replication is assumed to survive; if it does not
+and `replica_sync` is 0, the real master keeps its role.
+"""
 
 from __future__ import annotations
 

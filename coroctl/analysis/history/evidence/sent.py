@@ -1,4 +1,7 @@
-"""Combine log files that somebody has sent, and find out whose lines they have."""
+"""Combine log files that somebody has sent, and find out whose lines they have.
+
+Lines without a host name belong to the node that the path names, or to the path itself if that distinguishes the files.
+"""
 
 from __future__ import annotations
 

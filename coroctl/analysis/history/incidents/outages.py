@@ -7,6 +7,10 @@ counts from the failure that was logged. Whatever begins in that time is part of
 - in a planned outage, a fault that is not the service's. A fault of the service makes the outage a failure.
 
 Logs that record neither an answer nor the lack of one show no outage, and this stage leaves their cases as they are.
+
+If all daemons have restarted meanwhile, or either master's release does not measure downtime, it comes from the logs,
+and ends when the virtual IP is added. It is "at least" when counted from an alarm or a failed check, and "at most" if
+no other node saw the failure, since a power cut loses the end of a log.
 """
 
 from __future__ import annotations

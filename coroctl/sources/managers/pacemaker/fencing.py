@@ -1,4 +1,8 @@
-"""Find the nodes that Pacemaker could not fence. Its scheduler assumes that any device fences any node. Pure."""
+"""Find the nodes that Pacemaker could not fence. Its scheduler assumes that any device fences any node. Pure.
+
+A fencing level needs all of its devices, and fence_kdump never counts. Diskless SBD needs stonith-watchdog-timeout, and
+does not count with two_node, where the survivor resets itself.
+"""
 
 from __future__ import annotations
 

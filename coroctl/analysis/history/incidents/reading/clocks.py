@@ -3,6 +3,14 @@
 All members log a new membership within milliseconds, with the same ring ID. Such anchors show a clock's offset, be it
 drift or a time zone. Where the offset differs between two anchors, the clock was stepped in between.
 A cluster that is set up anew may use the same IDs again, so those of the former cluster are no anchors.
+
+After a step back, only the lines that are dated before an anchor which they follow are moved. Other lines keep wrong
+times, unless a membership formed while the clock was wrong; so do all lines of a clock that was set forward and back.
+Boots that were pasted out of order can look like a step.
+
+A pause that stops the clock shows only in that node's corosync log. It needs an earlier membership, it must exceed the
+drift since then (about 9 s a day), and the node must rejoin before its clock is corrected. With only two nodes' logs,
+the wrong clock may be trusted.
 """
 
 from __future__ import annotations
