@@ -22,10 +22,15 @@ SENTENCES: Final = (
 
 
 class Note(NamedTuple):
-    """A code of `SENTENCES`, with the fields that its sentence needs."""
+    """A statement of a forecast, in a form that programs can read."""
 
     code: str
+    """The statement's code.
+
+    It is a key of `SENTENCES`.
+    """
     fields: Mapping[str, Any] = {}
+    """The values that its sentence needs, by name."""
 
 
 def sentence(note: Note, names: Names) -> str:

@@ -6,7 +6,8 @@ This package imports only words.py of coroctl. Its values are named tuples, not 
 every import. Dataclasses cost it 16 ms, and annotations as strings 4 ms, since NamedTuple compiles each of them.
 
 Each field is a key of ``status --json`` (typed_json.py explains `Annotated`). A new one needs a default, because
-earlier releases do not send it.
+earlier releases do not send it. It also needs a docstring: `make generate` copies the first paragraph of each class
+and field into docs/reference/json.md, so remarks that only concern the code belong in a second paragraph.
 """
 
 from coroctl.model.corosync import Configuration, Pause, Qdevice, Quorum, Token

@@ -14,9 +14,9 @@ class NodeStatus(Enum):
     JOINED = "joined"
     LEFT = "left"
     ABSENT = "absent"
-    """The node is configured, but has not joined since this node's corosync started."""
+    """It has not joined since this node's corosync started."""
     UNKNOWN = "unknown"
-    """corosync did not report the status: it is down, frozen, or does not let us ask."""
+    """corosync is down, is frozen, or denies access."""
 
 
 class Role(Enum):
@@ -24,6 +24,7 @@ class Role(Enum):
 
     MASTER = "master"
     SLAVE = "slave"
+    """A standby or a witness."""
     SUSPENDED = "suspended"
 
 
@@ -35,16 +36,19 @@ class Link(NamedTuple):
     local: str
     """The address of this node's end; empty if not known."""
     remote: str
+    """The address of the other end."""
     enabled: bool
+    """Whether the link is enabled in knet."""
     connected: bool
+    """Whether the link is up."""
     mtu: int | None
-    """Bytes; None if not known."""
+    """The MTU in bytes; None if not known."""
     latency_us: int | None
-    """knet's running average, in microseconds."""
+    """knet's moving average of the latency, in microseconds."""
     ups: int | None
     """How often the link came up since corosync started."""
     downs: int | None
-    """How often knet has noted it as down since corosync started; the first time is when it was set up."""
+    """How often the link went down since corosync started. Setting it up counts as the first time."""
     recent_failures: int = 0
     """How often the link has failed in the last 10 minutes."""
     pings: int | None = None
@@ -60,10 +64,15 @@ class LinkPeers(NamedTuple):
     """One link of a node, as that node's own corosync sees it. Its state to a node in neither list is not known."""
 
     number: int
+    """The link's number."""
     connected: tuple[NodeId, ...] = ()
+    """The members to which the link is up."""
     down: tuple[NodeId, ...] = ()
+    """The members to which the link is down."""
     flaps: tuple[tuple[NodeId, int], ...] = ()
-    """Up to 7 members to which it has failed and come back more than once in the last 10 minutes, and how often."""
+    """Up to 7 members to which the link has failed and recovered more than once in the last 10 minutes. Each is a pair
+    of the node's ID and the number of times.
+    """
 
 
 class Reachability(NamedTuple):
@@ -88,12 +97,13 @@ class Trouble(NamedTuple):
     """An alarm or a warning that a corolistener has raised."""
 
     what: str
+    """The message."""
     about: str = ""
-    """A detail: nodes, a VM, a reason."""
+    """A detail, such as nodes, a VM or a reason; may be empty."""
     node: NodeId | None = None
     """The node that the alarm is about, if it is about a single one."""
     code: str = ""
-    """Identifies the alarm however its text is worded, for example ``STATE_LOST``; empty if the alarm has no code."""
+    """The alarm's code, such as ``STATE_LOST``, which does not depend on the wording; empty if it has none."""
     nodes: tuple[NodeId, ...] = ()
     """The nodes that the alarm names, such as those that a failover waits for."""
 
@@ -103,10 +113,15 @@ class Trouble(NamedTuple):
 
 
 class Cause(NamedTuple):
-    """A reason as a code of catalogue/reasons.py, with the fields that its sentence needs."""
+    """A reason in a form that programs can read.
+
+    catalogue/reasons.py has the codes and their sentences.
+    """
 
     code: str
+    """The reason's code."""
     fields: Mapping[str, str | float] = {}
+    """The values that its sentence needs, by name."""
 
 
 PASSING_REASONS = frozenset({"starting", "leftovers", "holdoff", "backoff", "handed-over"})
@@ -142,25 +157,33 @@ class Replica(NamedTuple):
     """A node's copy of the service's data, as `replica_position` reports it."""
 
     state: ReplicaHealth
+    """The state of the copy."""
     data_term: int | None = None
+    """The lease term of the newest master whose writes the copy contains; None if not known."""
     offset: int | None = None
+    """The end of the copy's log, in bytes; None if not known."""
     lag_bytes: int | None = None
+    """How far the copy is behind the master's; None if not known."""
     awaited: bool = False
-    """Whether no node serves because the holder of the lease waits for this copy."""
+    """Whether a failover waits for this copy, so that no node serves."""
     stale: Stale = Stale.OFF
+    """Whether the copy may lack acknowledged commits, as recorded in the nodelist."""
     retry_ms: int | None = None
-    """If the copy is awaited and its node has failed as master: the longest time until that node is tried again."""
+    """The longest time until the node is tried again, if its copy is awaited and it has failed as master."""
 
 
 class SelfCheck(Enum):
     """The state of a node's readiness check. Heartbeats carry its position here: add new ones at the end."""
 
     PENDING = "pending"
-    """No check has begun and ended since the daemon started, or since the node was last suspended or had priority 0."""
+    """No check has run since the daemon started, or since the node was last suspended or had priority 0.
+
+    A check counts only if it has both begun and ended since then.
+    """
     DONE = "done"
     """The node's warnings have the findings, if there are any."""
     GUESSED = "guessed"
-    """It is done, and has found only paths that the service is guessed to need."""
+    """It is done, and has found only paths that the service may not need."""
 
 
 class Stage(Enum):
@@ -176,9 +199,13 @@ class Stage(Enum):
 
 
 class Maintenance(NamedTuple):
-    """The record of a node's maintenance: its key `maintenance` in corosync.conf (maintenance/record.py)."""
+    """The record of a node's maintenance, which is its key `maintenance` in corosync.conf.
+
+    maintenance/record.py reads and writes it.
+    """
 
     stage: Stage
+    """How far the maintenance has come."""
     since: str = ""
     """The inventory's position at the beginning. The VMs that have left the node since then return to it."""
     boot: str = ""
@@ -202,22 +229,24 @@ class Attachment(NamedTuple):
     links: tuple[int, ...] = ()
     """The links of corosync that use the same device."""
     reaches: tuple[NodeId, ...] = ()
-    """The hosts that steadily answer the node's pings there. It asks three at most."""
+    """Up to three hosts that steadily answer the node's pings there."""
     has_ping_target: bool = False
-    """Whether one is in force on the node. A master takes up a new one only after a switchover."""
+    """Whether a ping target is in force on the node. A master takes up a new one only after a switchover."""
 
 
 class Node(NamedTuple):
     """One configured node, or a member that the configuration does not name."""
 
     nodeid: NodeId
+    """The node's ID."""
     name: str
     """The configured name; empty if the file gives none."""
     address: str
     """The address on link 0: from the membership, else from the configuration; empty if neither has one."""
     status: NodeStatus
+    """Whether the node is a member."""
     role: Role | None = None
-    """None if the node has no role, or if no corolistener reports it."""
+    """The node's role; None if it is unreachable, or if no corolistener reports it."""
     prio: int | None = None
     """The configured priority; None if there is none."""
     votes: int | None = None
@@ -231,35 +260,37 @@ class Node(NamedTuple):
     reason: str = ""
     """Why the node is not master, in words; empty for the master, and if no corolistener reports it."""
     heard_ms: int | None = None
-    """Milliseconds since this node's corolistener last received something from that node's; None if it never did."""
+    """The age of the node's last heartbeat; 0 for this node, and None if none has been received."""
     current: bool | None = None
     """Whether the node's corolistener has loaded the cluster's current configuration; None if not known."""
     skew_ms: int | None = None
     """The node's wall clock minus this node's, in milliseconds; None if not known."""
     eligible: bool | None = None
-    """Whether the node could be master now; None if not known."""
+    """Whether the node could become master now, or as soon as ``node_check`` selects it (``node_check_passes: one``);
+    None if not known.
+    """
     hears: tuple[Reachability, ...] | None = None
-    """The nodes whose heartbeats this node's corolistener receives; None if not known."""
+    """The nodes from which the node's corolistener receives heartbeats; None if not known."""
     config_sha256: str = ""
     """The SHA-256 of the file that the node's corolistener has loaded; empty if not known."""
     load: Load | None = None
-    """None if the node's corolistener has not reported its load lately."""
+    """The load of the node's host. That of other nodes is known only while a console is open on this node."""
     alarms: Annotated[tuple[Trouble, ...], "alarm_details"] = ()
-    """The alarms and warnings of the node's corolistener; those of the local node are in `Mastership`."""
+    """The alarms and warnings of the node's corolistener. Those of the local node are in ``mastership``."""
     can_vote: bool | None = None
     """Whether the node's corolistener could vote for a master now; None if not known."""
     key: str = ""
-    """The fingerprint of the key that the node's corolistener encrypts with; empty if not known."""
+    """The fingerprint of its corolistener's encryption key, as in ``coroctl keygen --show``; empty if not known."""
     fenced_at: int | None = None
-    """When the node was fenced, in seconds since 1970, if it has been off since; else None."""
+    """When its fence agent powered the node off, in seconds since 1970, if it has been unreachable since."""
     cause: Cause | None = None
-    """`reason` as a code; None also if the corolistener is of a release that sends only the sentence."""
+    """The same as `reason`, for programs; None also if the corolistener's release sends only the sentence."""
     departures: int | None = None
     """How often the node has left the membership since this node's corosync started; None if not known."""
     recent_departures: int = 0
     """How often it has left in the last 10 minutes."""
     replica: Replica | None = None
-    """None without `replica_position`, and for a node without `replication: on`."""
+    """The node's copy of the service's data; None without `replica_position` and `replication: on`."""
     witness: bool = False
     """Whether the node only votes (`witness: on`)."""
     suspended: bool | None = None
@@ -267,27 +298,31 @@ class Node(NamedTuple):
     replication: bool | None = None
     """Whether the node has `replication: on`; None if no corolistener reports it."""
     barred: str | None = None
-    """The code of what keeps the node from being elected; None if nothing does. The master may have one, too."""
+    """Why the node is ineligible, as a code; None if it is not. The master may have one, too."""
     watchdog_ms: int | None = None
     """The timeout of the node's armed watchdog; 0 if none is armed, None if not known."""
     free_mib: int | None = None
     """The memory that the node has for more VMs; None without a hypervisor, and if not known."""
     maintenance: Maintenance | None = None
-    """None unless the node is in maintenance, or queued for it."""
+    """The record of its maintenance; None unless the node is in maintenance, or queued for it."""
     attachments: tuple[Attachment, ...] = ()
-    """Empty on a witness, and if not known."""
+    """Its connection on each device of the virtual IPs; empty on a witness, and if not known."""
     has_served: bool | None = None
     """Whether the service has ever answered on the node as master; None if not known."""
     last_served: int | None = None
-    """When it last did, in seconds since 1970; None unless `has_served`."""
+    """When it last did, in seconds since 1970; None unless `has_served`. After a power cut of all nodes, this can be up
+    to 10 minutes early.
+
+    It is kept in /var/lib/corolistener/served.json.
+    """
     storage_fenced: bool = False
-    """Whether the node is out of service because its storage port may be closed."""
+    """Whether the node is out of service because its storage port may be closed (docs/guide/fencing.md)."""
     own_links: tuple[LinkPeers, ...] | None = None
-    """The links from that node to the others, as its corolistener reports them; None if not known."""
+    """The node's own view of each corosync link, which is a few seconds old; None if not known."""
     self_check: SelfCheck | None = None
-    """None if the node's corolistener is unreachable, or of a release that does not report it."""
+    """The state of its readiness check; None if its corolistener is unreachable, or does not report it."""
     suspended_reason: str = ""
-    """What the operator gave with ``--reason``; empty unless the node is suspended."""
+    """The ``--reason`` of its suspension or maintenance; empty if there is none."""
     release: str = ""
     """The version of the node's running corolistener; empty if it is unreachable, or does not report it."""
     stopped_cleanly: bool = False

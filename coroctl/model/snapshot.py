@@ -15,17 +15,17 @@ class Source(Enum):
     """Where a snapshot comes from."""
 
     COROSYNC = "corosync"
-    """corosync's client libraries on this node."""
+    """Its client libraries."""
     DAEMON = "corolistener"
-    """This node's corolistener: used when corosync denies the user access."""
+    """The local daemon, which is asked if corosync denies this user access."""
     COMMANDS = "commands"
-    """corosync's command line tools on this node."""
+    """corosync's command-line tools."""
     FILE = "file"
     """Only the configuration file, because corosync did not answer."""
     SIMULATION = "simulation"
-    """A simulation: there is no real cluster."""
+    """There is no real cluster."""
     SSH = "ssh"
-    """Nothing but the reasons in `views`, because no host can be read over ssh."""
+    """No host can be read, and `views` has the reasons."""
 
 
 class Availability(Enum):
@@ -34,29 +34,37 @@ class Availability(Enum):
     ANSWERED = "answered"
     DOWN = "not running"
     SILENT = "not answering"
-    """corosync runs but does not answer in time: it is frozen, or gets no processor time."""
+    """It is frozen, or gets no processor time."""
     DENIED = "access denied"
     UNUSABLE = "unusable"
     """A client library is missing, or corosync's answer could not be used."""
 
 
 class MissingData(NamedTuple):
-    """A fact that is missing from a snapshot."""
+    """A part of the status that could not be read."""
 
     what: str
-    """The kind of fact: links, roles, votes, configuration ..."""
+    """Which part it is: ``links``, ``roles``, ``votes``, ``configuration``, ``libraries``, ``corolistener`` (it runs,
+    but does not respond) or ``manager`` (Pacemaker or Proxmox VE cannot be read).
+    """
     reason: str
+    """Why it could not be read."""
 
 
 class View(NamedTuple):
-    """What one host answers over ssh, or why it does not. `Snapshot.seen_by` makes a snapshot of it."""
+    """What one host answers over ssh, or why it does not.
+
+    `Snapshot.seen_by` makes a snapshot of it.
+    """
 
     host: str
     """The destination, as it was passed to ssh."""
     node: NodeId | None
     """The node that the host is, or is expected to be; None if not known."""
     problem: Cause | None = None
-    """Why the host cannot be read; None also while the connection is being made."""
+    """Why the host cannot be read, as a ``code`` with its ``fields`` (docs/reference/remote.md). It is None also while
+    the connection is being made.
+    """
     asked: float = 0.0
     """When the host was asked, in seconds since 1970 on this computer. Its answer is not older than that."""
     outdated: bool = False
@@ -64,14 +72,24 @@ class View(NamedTuple):
     skew_ms: int | None = None
     """The host's wall clock minus this computer's, give or take `skew_error_ms`; None if not known."""
     skew_error_ms: int = 0
+    """The uncertainty of `skew_ms`."""
     files: Annotated[tuple[tuple[str, int], ...], dict] = ()
-    """For each file that all nodes must share, a number that is equal for equal contents; 0 if the file is missing."""
+    """A number for each readable file that all nodes must share, by its path. Equal numbers mean equal content; 1 is
+    the most common, and 0 means that the file is missing.
+
+    Hashes are withheld because they would allow guessing a key.
+    """
     version: str = ""
     """The version of coroctl on the host; empty if it has none."""
     pinged: tuple[tuple[NodeId, int, int, float], ...] = ()
-    """The links that are down while `Link.pings` rises: other node, link, number of rises, and `asked` at the last."""
+    """The links that are down although the other node's pings still arrive. Each is a list of four numbers: that node,
+    the link, how often the link's ``pings`` rose, and the value of `asked` when it last did.
+    """
     availability: Annotated[Availability | None, "corosync"] = None
-    """None if the host has not answered. This field and the following ones are those of the host's `Snapshot`."""
+    """Whether the host's corosync has answered; None if the host itself has not.
+
+    This field and the following ones are those of the host's `Snapshot`.
+    """
     source: Source = Source.SSH
     reason: str = ""
     nodes: tuple[Node, ...] = ()
@@ -100,35 +118,45 @@ class Snapshot(NamedTuple):
     """Everything that is known of the cluster at one moment, with a reason for each gap."""
 
     source: Source
+    """Where the information comes from."""
     availability: Annotated[Availability, "corosync"]
+    """Whether corosync has answered."""
     cluster_name: str
+    """The cluster's name, as configured."""
     nodes: tuple[Node, ...]
-    """The nodes, sorted by nodeid."""
+    """The nodes, ordered by their IDs."""
     quorate: bool | None
-    """None if corosync did not report it."""
+    """Whether the node that was asked has quorum; None if corosync did not report it."""
     reason: str = ""
-    """Why ``availability`` is not ANSWERED, for the operator; empty otherwise."""
+    """Why corosync has not answered; empty if it has."""
     local: Annotated[NodeId | None, "local_nodeid"] = None
     """The node that was asked."""
     transport: str = ""
+    """corosync's transport, as configured."""
     quorum: Quorum | None = None
+    """corosync's votes."""
     qdevice: Qdevice | None = None
+    """The quorum device, if there is one."""
     configuration: Configuration | None = None
+    """The state of this node's corosync.conf."""
     gaps: Annotated[tuple[MissingData, ...], "unknown"] = ()
+    """The parts that are unavailable, each with the reason."""
     mastership: Mastership | None = None
-    """None if no corolistener reports it."""
+    """The state of the local corolistener; None if it reports nothing."""
     token: Token | None = None
-    """None if corosync did not report it."""
+    """The statistics of corosync's token; None if corosync did not report them."""
     pauses: tuple[Pause, ...] | None = None
-    """The last pauses of this node's corosync, the latest first, at most 10; None if not known."""
+    """The last 10 scheduling pauses of this node's corosync, the newest first; None if not known."""
     vm_summary: Annotated[VmSummary | None, "machines"] = None
-    """None if no corolistener reports it, or if no node manages VMs."""
+    """A summary of the VMs; None if no corolistener reports it, or if no node manages VMs."""
     manager: Manager | None = None
-    """None if neither Pacemaker nor Proxmox VE is in use on this node, or if it cannot be read."""
+    """The state of Pacemaker or Proxmox VE; None if neither is in use on this node, or if it cannot be read."""
     reload_error: str = ""
     """Why corosync refused the last reload; empty if it did not."""
     views: tuple[View, ...] = ()
-    """Each host's own view, if the cluster is read over ssh. The other fields are then the view of `local`."""
+    """Each host's own view, if the cluster is read over ssh (``--host``). Everything else is then the view of `local`,
+    the best informed node.
+    """
 
     def node(self, nodeid: NodeId | None) -> Node | None:
         """Return the node with that id, or None if the snapshot does not contain it."""

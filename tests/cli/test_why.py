@@ -19,10 +19,10 @@ from coroctl.analysis.history.incidents.markdown import markdown
 from coroctl.analysis.history.incidents.values import Certainty, Clue, Diagnosis, Incident, Step
 from coroctl.catalogue.row import Severity
 from coroctl.cli.main import main
+from tests.project.test_json_reference import find_undocumented_keys
 from tests.sources.evidence.night import LOGS, START, Line, text
 
 FILES = ("pve1.log", "pve2.log", "pve3.log")
-MANUAL = Path(__file__).parents[2] / "docs/reference/json.md"
 
 
 @pytest.fixture
@@ -92,15 +92,10 @@ def test_earlier_incidents_are_listed_and_can_be_selected(why):
 
 
 def test_json_has_the_documented_keys(why):
-    def keys(value):
-        if isinstance(value, dict):
-            return {*value, *(key for item in value.values() for key in keys(item))}
-        return {key for item in value for key in keys(item)} if isinstance(value, list) else set()
-
     answer = json.loads(why("--json", "--logs", *FILES))
     [incident] = answer["incidents"]
     assert (incident["nodes"], int(incident["end"] - START)) == (["pve3"], 922)
-    assert keys(answer) <= set(re.findall(r"`(\w+)`", MANUAL.read_text()))
+    assert find_undocumented_keys(answer, "why") == set()
 
 
 def test_times_are_shown_in_the_zone_of_the_logs(why):

@@ -9,6 +9,7 @@ from tests.generators import (
     command_reference,
     completions,
     configuration_man_page,
+    json_reference,
     key_reference,
 )
 
@@ -20,6 +21,7 @@ GENERATORS = (
     command_reference,
     completions,
     configuration_man_page,
+    json_reference,
     key_reference,
 )
 

@@ -1,10 +1,9 @@
-"""The JSON schema: lossless, plain, and as documented."""
+"""The JSON schema: lossless and plain. tests/project/test_json_reference.py compares it with the manual."""
 
 from __future__ import annotations
 
 import json
 import math
-import re
 from collections.abc import Iterator, Mapping
 from enum import Enum
 from pathlib import Path
@@ -19,8 +18,6 @@ from coroctl.analysis.margin import margin
 from coroctl.model import Availability, Node, NodeId, NodeStatus, Quorum, Snapshot, Source, View
 from coroctl.sources.snapshot_json import BYTES_MAX, from_json, from_output, to_json
 from coroctl.typed_json import JsonError
-
-DOCUMENT = Path(__file__).parents[2] / "docs/reference/json.md"
 
 LEAVES: dict[object, st.SearchStrategy[object]] = {
     NodeId: st.integers(1, 2**32 - 1),
@@ -78,10 +75,6 @@ def test_round_trip_through_text(snapshot: Snapshot) -> None:
 
     snapshot = in_order(snapshot)._replace(views=tuple(map(in_order, snapshot.views)))
     assert from_output(json.dumps(to_json(snapshot)).encode()) == snapshot
-
-
-def test_every_key_is_documented() -> None:
-    assert keys_of(to_json(FULL)) - set(re.findall(r"`(\w+)`", DOCUMENT.read_text())) == set()
 
 
 def is_within(old: Any, new: Any) -> bool:
@@ -150,16 +143,6 @@ def test_a_wrong_value_anywhere_is_refused_or_gives_a_sound_snapshot(wrong: obje
 def test_a_refusal_says_why(output: bytes | dict[str, Any], why: str) -> None:
     with pytest.raises(JsonError, match=why):
         from_output(output if isinstance(output, bytes) else json.dumps(output).encode())
-
-
-def keys_of(value: object) -> set[str]:
-    match value:
-        case dict():
-            return set(value).union(*(keys_of(inner) for inner in value.values()))
-        case list():
-            return set().union(*(keys_of(inner) for inner in value))
-        case _:
-            return set()
 
 
 def test_another_schema_is_refused() -> None:

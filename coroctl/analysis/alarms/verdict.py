@@ -27,42 +27,49 @@ class State(Enum):
 
     SERVING = "SERVING"
     QUORATE = "QUORATE"
-    """There is quorum. No corolistener reports who serves."""
+    """There is quorum, and no corolistener reports who serves."""
     AT_RISK = "AT RISK"
     """The cluster works, but something is broken, or the next failure stops it."""
     DOWN = "DOWN"
-    """No reachable node serves, or no other node reaches the one that does; or a VM or a resource is down."""
+    """No reachable node serves, no other node reaches the one that does, or a VM or a resource is down."""
     NO_QUORUM = "NO QUORUM"
-    """As DOWN, in a cluster without corolistener."""
+    """The same, in a cluster without corolistener."""
     UNKNOWN = "UNKNOWN"
     """Neither corosync nor corolistener reports anything on this node, or the cluster manager cannot be read."""
 
 
 class NextStep(NamedTuple):
-    text: str
-    opens: str
-    """What helps with it in the console: the name of an action (``resume``) or of a screen; empty if nothing does.
+    """The next step that an operator should take."""
 
-    The screens are ``node``, ``links``, ``configuration``, ``machines`` and ``resources``.
+    text: str
+    """The advice of the alarm that should be dealt with first."""
+    opens: str
+    """What helps with it in the console; empty if nothing does. This is an action, such as ``resume``, ``confirm-dead``
+    or ``drill``, or one of the screens ``node``, ``links``, ``configuration``, ``machines`` and ``resources``.
     """
     node: NodeId | None
     """The node of that action or screen."""
 
 
 class ClusterVerdict(NamedTuple):
-    """The answers to an operator's questions: does it serve, what has happened, and what is to be done now?"""
+    """The cluster's overall state: whether it serves, what has happened, and what is to be done now."""
 
     state: State
+    """The state in one word (docs/reference/states.md). With corolistener, it is ``DOWN`` on a node that is cut off,
+    where the console says NO QUORUM. It is also ``DOWN`` while VMs are down, even if the master serves.
+    """
     fact: str
     """Who serves; empty if nothing is to be said beside the trouble."""
     trouble: str
     """The worst alarm; empty if there is none."""
     since: float | None
-    """Since when that node serves, or nobody does, in seconds since 1970; None if it is not known."""
+    """Since when the master has been serving, or no node has, in seconds since 1970; None if it is not known."""
     next: NextStep | None
-    """None if there is no alarm."""
+    """The advice; None if there is no alarm."""
     work: Progress | None = None
-    """The planned work that is on time, unless a fault matters more. `state` stays DOWN while no node serves."""
+    """The planned work that is on time, unless a fault matters more. During the downtime of a switchover, `state` is
+    ``DOWN`` without an alarm.
+    """
     can_wait: bool = False
     """Whether it is too early to show `next` to a person."""
     is_cut_off: bool = False

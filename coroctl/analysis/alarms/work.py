@@ -22,12 +22,16 @@ _LINKS_LAG_S: Final = 2
 
 
 class Progress(NamedTuple):
-    """The work that is under way, for people."""
+    """The planned work that is under way, as the console shows it."""
 
     word: str
+    """The word for it, such as ``SWITCHING`` or ``MAINTENANCE``."""
     text: str
+    """What is being done."""
     node: NodeId | None
+    """The node that it is about."""
     by: str
+    """Who asked for it."""
     switches: bool = False
     """Whether the master role is moving."""
 

@@ -29,7 +29,7 @@ class Change(NamedTuple):
 
 
 class Question(NamedTuple):
-    """What happens, all at the same moment."""
+    """The failures and stops that a forecast assumes, all at the same moment."""
 
     lost: tuple[NodeId, ...] = ()
     """The nodes that fail without warning, as in a power failure."""
@@ -65,34 +65,41 @@ class Outcome(Enum):
     RECOVERS = "recovers"
     """Something is interrupted, and all of it runs again without an operator."""
     UNKNOWN = "unknown"
-    """`Forecast.unknowns` has the reasons."""
+    """`unknowns` has the reasons."""
     DEGRADED = "degraded"
-    """The cluster works, but some VM or resource stays down."""
+    """The cluster works, but a VM or a resource stays down, or commits block."""
     DOWN = "down"
     """Quorum is lost, or no node serves."""
 
 
 class Votes(NamedTuple):
-    """corosync's votes afterwards, in the partition that has quorum, else in the largest one."""
+    """corosync's votes afterwards, in the partition that has quorum, or else in the largest one."""
 
     members: tuple[NodeId, ...]
+    """The nodes in that partition."""
     present: int
+    """The votes that it has."""
     needed: int
+    """The votes that quorum needs."""
     expected: int
+    """The votes that corosync expects."""
     quorate: bool
+    """Whether it has quorum."""
 
 
 class Service(NamedTuple):
     """Which node has corolistener's virtual IP and service."""
 
     before: NodeId | None
+    """The master before the event."""
     after: NodeId | None
+    """The master afterwards; None if no node serves."""
     downtime_s: float | None = 0.0
-    """How long no node answers for the virtual IP; None if `after` is."""
+    """How long no node answers for the virtual IP; None if no node serves afterwards."""
     ready_s: float | None = 0.0
-    """When the service runs on `after`; None if `after` is."""
+    """When the service runs on `after`; None if no node serves afterwards."""
     begins_s: float = 0.0
-    """When `before` stops serving. Failback, for one, waits first."""
+    """When `before` stops serving. A failback, for example, waits first."""
     why: Note | None = None
     """Why no node serves afterwards."""
     eligible: tuple[NodeId, ...] = ()
@@ -107,10 +114,15 @@ class Service(NamedTuple):
 
 
 class Move(NamedTuple):
-    """A VM, or a resource of Pacemaker, that stops or moves. Those that are not affected have no `Move`."""
+    """A VM, or a resource of Pacemaker, that stops or moves.
+
+    Those that are not affected have no `Move`.
+    """
 
     name: str
+    """Its name."""
     source: NodeId | None
+    """Where it runs now."""
     target: NodeId | None
     """Where it runs afterwards; None if it does not run, or if that is not known."""
     after_s: float | None = None
@@ -120,6 +132,7 @@ class Move(NamedTuple):
     kind: str = "vm"
     """``vm`` or ``resource``."""
     memory_mib: int = 0
+    """The size of a VM's memory."""
     live: bool = False
     """Whether it migrates without being stopped."""
 
@@ -128,11 +141,13 @@ class ManualMove(NamedTuple):
     """A guest of Proxmox VE that a drain leaves on its node, and the command with which an operator can move it."""
 
     name: str
+    """The guest's name."""
     source: NodeId
     """The node on which the command is run."""
     target: NodeId | None
+    """The node to which it can move."""
     command: str
-    """Empty if there is no `target`."""
+    """The command; empty if there is no `target`."""
     why: Note | None
     """Why there is no `target`; otherwise what may go wrong, if anything."""
 
@@ -141,8 +156,11 @@ class Memory(NamedTuple):
     """The memory that a remaining node has for more VMs."""
 
     node: NodeId
+    """The node's ID."""
     free_mib: int
+    """The memory that is available now."""
     free_after_mib: int
+    """The memory that is available afterwards."""
 
 
 class NextFailure(NamedTuple):
@@ -151,24 +169,31 @@ class NextFailure(NamedTuple):
     fatal: tuple[NodeId, ...]
     """The nodes whose loss would stop the cluster; empty if it would survive that of any one."""
     why: Note | None = None
+    """Why it would stop, for the first of these nodes."""
 
 
 class Forecast(NamedTuple):
+    """The predicted consequences of failures or stops."""
+
     question: Question
+    """What was asked."""
     outcome: Outcome
+    """The result in one word."""
     votes: Votes | None = None
-    """None if they are not known."""
+    """corosync's votes afterwards; None if they are not known."""
     service: Service | None = None
-    """None on a cluster without corolistener, or if it is not known."""
+    """What happens to the service; None on a cluster without corolistener, or if it is not known."""
     moves: tuple[Move, ...] = ()
+    """The VMs and resources that stop or move."""
     memory: tuple[Memory, ...] = ()
+    """The memory of each remaining node that has a hypervisor."""
     next_failure: NextFailure | None = None
-    """None if the cluster is down already, or if it is not known."""
+    """What one more failure would do; None if the cluster is down already, or if it is not known."""
     effects: tuple[Note, ...] = ()
     """What else happens, such as that a node is fenced."""
     assumptions: tuple[Note, ...] = ()
     """What the forecast takes for granted."""
     unknowns: tuple[Note, ...] = ()
-    """What it would need to know, and does not."""
+    """What the forecast would need to know, and does not."""
     manual_moves: tuple[ManualMove, ...] = ()
-    """For the nodes that are stopped or suspended."""
+    """The guests of Proxmox VE that a maintenance of the stopped or suspended nodes would leave behind."""

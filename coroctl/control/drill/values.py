@@ -53,24 +53,34 @@ class ClientResult(NamedTuple):
     """The outcome of the command of ``--test``."""
 
     passed: bool
+    """Whether the command succeeded."""
     why: str
+    """How it has ended, as text."""
     output: tuple[str, ...] = ()
     """The last lines that the command printed, if it failed."""
     waited_ms: int | None = None
-    """The time until the test passed, counted from the first switchover request since it last passed."""
+    """The time until the test passed, counted from the first switchover request since it last passed; None after a
+    failure.
+    """
 
 
 class Trial(NamedTuple):
-    """A row of the drill's table."""
+    """The result of a drill for one node."""
 
     node: NodeId
+    """The node's ID."""
     name: str
+    """The node's name."""
     result: Result
+    """How the trial has ended."""
     why: str
+    """The reason for that result."""
     downtime_ms: int | None = None
+    """The downtime of the switchover to the node; None if it is not known."""
     is_return: bool = False
     """Whether this is the switch back to a node that has served before."""
     test: ClientResult | None = None
+    """The result of ``--test``; None if there is none."""
 
     @property
     def has_served(self) -> bool:

@@ -22,15 +22,25 @@ _JSON_MESSAGE: Final = re.compile(r'"MESSAGE" ?: ?("(?:[^"\\]|\\.){0,1000}")')
 
 
 class Explanation(NamedTuple):
-    """An entry of catalogue/messages/, whose README describes the fields, and what the line itself says."""
+    """What a known log message means, and what the line itself says.
+
+    Most fields are those of an entry of catalogue/messages/, whose README describes them.
+    """
 
     id: str
+    """The message's name, which never changes."""
     severity: str
+    """``info``, ``notice``, ``warning`` or ``critical``."""
     incident: str
+    """The kind of incident to which the message belongs."""
     role: str
+    """Its part in that incident: ``cause``, ``symptom``, ``effect`` or ``recovery``."""
     means: str
+    """What has happened."""
     causes: list[str]
+    """The possible causes, the most likely first."""
     next: list[str]
+    """What to check or run, in order."""
     values: dict[str, str]
     """What the line names: its node, link, reason and so on."""
     repeats: int = 1
