@@ -47,7 +47,7 @@ class Qdevice(NamedTuple):
     """The quorum device that this node's corosync has configured."""
 
     name: str
-    """The name under which it is registered with corosync."""
+    """The name under which it is registered with corosync; until then, its model, such as ``net``."""
     votes: int
     """The number of its votes."""
     alive: bool

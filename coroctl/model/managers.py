@@ -16,7 +16,8 @@ class ManagedNode(NamedTuple):
     """For Pacemaker: ``online``, ``unclean`` (it may still be running, and must be fenced), ``offline``, ``pending``
     (Pacemaker is not running there, or is joining), ``standby`` or ``maintenance``. For Proxmox VE, also without HA:
     ``active`` (it runs VMs, with its watchdog armed), ``idle``, ``waiting`` (it has guests, but no lock yet),
-    ``maintenance``, ``shutdown``, ``restart``, ``no-lock``, ``fence``, ``silent`` (for 30 s) or ``offline``.
+    ``maintenance``, ``shutdown``, ``restart``, ``no-lock``, ``fence``, ``silent`` (for 30 s), ``offline`` or
+    ``unknown``. Any other word of HA, such as ``gone``, is passed on.
     """
 
 
@@ -207,7 +208,7 @@ class Subsystem(NamedTuple):
     """Ceph, or the storage replication of Proxmox VE."""
 
     name: str
-    """Which of the two it is."""
+    """``Ceph`` or ``replication``."""
     health: str
     """``ok``, ``warning``, ``critical`` or ``unknown``."""
     summary: str
@@ -240,11 +241,12 @@ class Manager(NamedTuple):
     """``Pacemaker`` or ``Proxmox VE``."""
     facts: Annotated[tuple[tuple[str, str], ...], dict]
     """Facts about the whole cluster, by name. Pacemaker has ``DC`` (a node, or ``none``), ``fencing`` (``on`` or
-    ``off``), ``fence devices`` (only if there are ``none``) and ``last fencing`` (node, result and time). Its ``state``
-    is ``starting`` while a new Pacemaker has no DC, and is the only fact if it is ``stopped``. Proxmox VE has ``HA
-    master``, ``fencing`` (``armed``, ``standby``, ``disarming`` or ``disarmed``), ``/etc/pve`` (``writable``,
+    ``off``), ``fence devices`` (only as ``none`` or ``watchdog only``) and ``last fencing`` (node, result and time).
+    Its ``state`` is ``starting`` while a new Pacemaker has no DC, and is the only fact if it is ``stopped``. If it does
+    not respond, the only fact is ``answer`` (``none``). Proxmox VE has ``HA master`` and ``fencing`` (``armed``,
+    ``standby``, ``disarming`` or ``disarmed``), or else ``HA`` (``not used``). It also has ``/etc/pve`` (``writable``,
     ``read-only``, ``not mounted``, ``not responding`` or ``local mode``) and ``corosync.conf`` (the version that it
-    distributes).
+    distributes, as text).
     """
     nodes: tuple[ManagedNode, ...] = ()
     """The nodes' states. While /etc/pve is read-only, these and `resources` are the last ones that HA wrote."""
@@ -269,7 +271,7 @@ class Manager(NamedTuple):
     inputs: str = ""
     """An opaque checksum of the other input to Pacemaker's scheduler: constraints, tickets and node attributes."""
     fitness: tuple[Fitness, ...] = ()
-    """The health and attributes of Pacemaker's online nodes."""
+    """Those of Pacemaker's online nodes that have a health status, or an attribute that a rule uses."""
     last_change: LastChange | None = None
     """The same change as in `changed`, with its time and author."""
     storage_faults: tuple[StorageFault, ...] = ()

@@ -137,7 +137,7 @@ class Work(NamedTuple):
     node: NodeId | None = None
     """The node that it is about; for a switchover, the next master."""
     by: str = ""
-    """Who asked for it; empty if nobody did, or if that is not known."""
+    """Who asked for it, or ``failback``; empty if nobody did, or if that is not known."""
     command: str = ""
     """For a change, the command that requests it, without ``coroctl``."""
     version: int = 0

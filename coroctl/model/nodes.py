@@ -169,7 +169,9 @@ class Replica(NamedTuple):
     stale: Stale = Stale.OFF
     """Whether the copy may lack acknowledged commits, as recorded in the nodelist."""
     retry_ms: int | None = None
-    """The longest time until the node is tried again, if its copy is awaited and it has failed as master."""
+    """The longest time until the node is tried again, if its copy is awaited and it has failed as master. It is
+    None otherwise, and if the node runs another release.
+    """
 
 
 class SelfCheck(Enum):
@@ -270,7 +272,9 @@ class Node(NamedTuple):
     None if not known.
     """
     hears: tuple[Reachability, ...] | None = None
-    """The nodes from which the node's corolistener receives heartbeats; None if not known."""
+    """The nodes from which the node's corolistener has received heartbeats; None if not known. One that has fallen
+    silent stays listed, and its ``ms`` grows.
+    """
     config_sha256: str = ""
     """The SHA-256 of the file that the node's corolistener has loaded; empty if not known."""
     load: Load | None = None
@@ -298,7 +302,7 @@ class Node(NamedTuple):
     replication: bool | None = None
     """Whether the node has `replication: on`; None if no corolistener reports it."""
     barred: str | None = None
-    """Why the node is ineligible, as a code; None if it is not. The master may have one, too."""
+    """Why the node is ineligible, as a code; None if it is eligible or unreachable. The master may have one, too."""
     watchdog_ms: int | None = None
     """The timeout of the node's armed watchdog; 0 if none is armed, None if not known."""
     free_mib: int | None = None

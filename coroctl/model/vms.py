@@ -34,7 +34,7 @@ class Failure(NamedTuple):
     node: NodeId
     """The node's ID."""
     why: str
-    """How that is known: the node was fenced, reset by its watchdog, shut down, or confirmed dead."""
+    """How that is known, as text: the node was fenced, reset by its watchdog, shut down, or confirmed dead."""
     at: float
     """When it was confirmed, in seconds since 1970."""
     machines: int
@@ -79,7 +79,9 @@ class VmNotice(NamedTuple):
     text: str
     """The message."""
     unplaced: bool = False
-    """Whether the VM should run, and no node could start it so far. `node` is then the master."""
+    """Whether the VM should run, but no node could start it so far, or its start is held up. `node` is then the holder
+    of the lease.
+    """
     retry_s: float | None = None
     """When the next start is tried, in seconds since 1970; None means as soon as a node can take the VM."""
 
@@ -99,7 +101,7 @@ class VmSummary(NamedTuple):
     managed: int
     """The number of managed VMs."""
     recovery: tuple[Wait, ...]
-    """What the recovery of each lost node waits for, as the master reports it."""
+    """What the recovery of each lost node waits for, as the holder of the lease reports it."""
     failures: tuple[Failure, ...]
     """The last five nodes that were confirmed to be down, the oldest first."""
     troubles: Annotated[tuple[Trouble, ...], "alarms"]

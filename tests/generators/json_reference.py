@@ -241,13 +241,20 @@ def write_row(key: JsonKey, placements: Mapping[type, Placement]) -> str:
     return f"| `{key.name}` | {type_name} | {meaning} |\n"
 
 
+def describe_object(kind: type) -> str:
+    """Return the sentence above an object's table. Raises ValueError if its class has no docstring."""
+    if kind.__doc__.startswith(f"{kind.__name__}("):  # A named tuple without one has its signature instead.
+        raise ValueError(f"{kind.__name__} needs a docstring, which introduces its table in json.md")
+    return convert_docstring(kind.__doc__, {})
+
+
 def write_tables(outermost: type, path: str) -> Iterator[str]:
     """Yield the table of an object, and a section for each object inside it."""
     placements = find_placements(outermost, Placement(0, path), {})
     for kind in sorted(placements, key=lambda kind: placements[kind].section):
         if kind is not outermost:
             heading = f"### {TITLES[kind]}" if kind in TITLES else f"#### `{placements[kind].path}`"
-            yield f"\n{heading}\n\n{convert_docstring(kind.__doc__, {})}\n"
+            yield f"\n{heading}\n\n{describe_object(kind)}\n"
         yield "\n| Key | Type | Meaning |\n|---|---|---|\n"
         yield from (write_row(key, placements) for key in list_keys(kind))
 

@@ -134,5 +134,10 @@ def test_a_field_without_a_docstring_is_refused():
         list_keys(Switch)
 
 
+def test_a_class_without_a_docstring_is_refused():
+    with pytest.raises(ValueError, match="Switch needs a docstring"):
+        json_reference.describe_object(Switch)
+
+
 def test_the_page_names_no_source_file_or_class():
     assert re.findall(r"\w+\.py\b|`[A-Z][a-z]+\.\w+`", DOCUMENT.read_text()) == []

@@ -33,7 +33,7 @@ class State(Enum):
     DOWN = "DOWN"
     """No reachable node serves, no other node reaches the one that does, or a VM or a resource is down."""
     NO_QUORUM = "NO QUORUM"
-    """The same, in a cluster without corolistener."""
+    """There is no quorum, in a cluster without corolistener."""
     UNKNOWN = "UNKNOWN"
     """Neither corosync nor corolistener reports anything on this node, or the cluster manager cannot be read."""
 

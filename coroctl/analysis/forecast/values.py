@@ -132,7 +132,7 @@ class Move(NamedTuple):
     kind: str = "vm"
     """``vm`` or ``resource``."""
     memory_mib: int = 0
-    """The size of a VM's memory."""
+    """The size of the memory of a VM that corolistener manages; otherwise 0."""
     live: bool = False
     """Whether it migrates without being stopped."""
 
@@ -186,7 +186,7 @@ class Forecast(NamedTuple):
     moves: tuple[Move, ...] = ()
     """The VMs and resources that stop or move."""
     memory: tuple[Memory, ...] = ()
-    """The memory of each remaining node that has a hypervisor."""
+    """The memory of each remaining node that has a hypervisor; empty without corolistener."""
     next_failure: NextFailure | None = None
     """What one more failure would do; None if the cluster is down already, or if it is not known."""
     effects: tuple[Note, ...] = ()
