@@ -26,7 +26,7 @@ PROMISES = {
     "if a hypervisor can pause the nodes": "test_the_next_master_waits_until_the_former_one_is_fenced",
     "IPv4 and IPv6 addresses": "test_all_addresses_leave_a_frozen_node",
     "two hosts and a small witness": "test_the_other_host_has_every_commit_after_the_master_loses_power",
-    "loses its uplink": "test_the_uplink_of_the_master_loses_carrier",
+    "its cable is pulled": "test_the_uplink_of_the_master_loses_carrier",
     "One command turns Debian hosts": "test_the_readmes_command_makes_a_cluster_that_survives_a_power_cut",
     "tested recipes": "test_no_commit_is_lost_with_a_lagging_successor_or_a_primary_that_runs_on",
     "the list of nodes": "test_the_common_commands_work_on_a_node_and_check_from_outside",
