@@ -13,8 +13,9 @@ class NodeStatus(Enum):
 
     JOINED = "joined"
     LEFT = "left"
+    """It is offline, or cannot be reached."""
     ABSENT = "absent"
-    """It has not joined since this node's corosync started."""
+    """The same, but it has not joined since this node's corosync started."""
     UNKNOWN = "unknown"
     """corosync is down, is frozen, or denies access."""
 

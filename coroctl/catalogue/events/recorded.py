@@ -26,7 +26,8 @@ class LogLevel(Enum):
 _BY: Final = "[ by {by}]"
 _FROM_TO: Final = "[ from {before}] to {value}"
 _PRIORITIES: Final = "[; {priorities}]"
-_LATER: Final = "[, {after_s:seconds} after it went offline]"
+_LATER: Final = "[, {after_s:seconds} after it was declared lost]"
+"""A node is lost once corosync has dropped it and its daemon has been silent for a lease, which can be much later."""
 
 IN_HISTORY: Final = {
     LogLevel.ALERT: (
