@@ -157,6 +157,15 @@ def test_alone_the_wheel_says_in_one_line_what_else_to_install(
     assert "pip install " in line
 
 
+def test_every_command_has_its_help_without_the_daemons_libraries() -> None:
+    """An installation with pipx has neither of them."""
+    run = (
+        "import sys; sys.modules.update(cryptography=None, libvirt=None);"
+        " from tests.generators.completions import whole_parser; print(whole_parser().format_help())"
+    )
+    assert "serve-alone" in subprocess.check_output([sys.executable, "-c", run], cwd=TOP, text=True, timeout=100)
+
+
 def test_one_file_is_the_console(wheel: zipfile.ZipFile, tmp_path: Path) -> None:
     file = Path(shutil.copy(str(wheel.filename), tmp_path / "coroctl.pyz"))
     with zipfile.ZipFile(file, "a") as added:
