@@ -1,4 +1,4 @@
-"""What former releases offered and stored, and the tools that record it (docs/reference/compatibility.md)."""
+"""What former releases offered and stored, and the tools that record it (docs/internals/testing.md)."""
 
 from pathlib import Path
 
