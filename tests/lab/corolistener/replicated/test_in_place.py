@@ -58,7 +58,9 @@ def drop_in(lab, name, line):
 def begin_switchover(database, name):
     """Return while it is under way. The command is refused for a while after another change of master."""
     script = f"until coroctl promote {name} --yes; do sleep 1; done"
-    database.lab.run(database.master, "systemd-run", "--collect", "--unit=switchover", "sh", "-c", script)
+    # After SIGTERM, the command would wait for the end of the switchover, which the caller holds up.
+    options = ("--collect", "--unit=switchover", "--property=KillSignal=SIGKILL")
+    database.lab.run(database.master, "systemd-run", *options, "sh", "-c", script)
     database.lab.until(lambda: database.is_confirmed(name), WAIT_S, f"{name} to be confirmed")
     database.lab.ask(database.master, "systemctl", "stop", "switchover")
 
