@@ -166,8 +166,10 @@ def split(words: Sequence[str]) -> tuple[list[str], list[str]]:
 
 
 def chosen(options: argparse.Namespace, words: Sequence[str]) -> Target:
-    """Return the cluster that the parsed options name."""
+    """Return the cluster that the parsed options name, and report any errors in its table in config.toml."""
     found = _named(options, words)
+    if found.listed is not None:
+        sys.stderr.writelines(f"coroctl: {problem}\n" for problem in found.listed.problems)
     found.timeout_s = options.timeout
     return found
 

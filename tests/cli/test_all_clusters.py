@@ -165,6 +165,15 @@ def test_a_cluster_is_chosen_by_its_name(write, capsys):
     assert "no cluster is named 'wel'; there are well, risky" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("command", ["-l", "status", "check", "links"])
+def test_an_error_in_the_chosen_cluster_is_reported_and_changes_no_result(write, capsys, command):
+    write(f'{GOOD}colur = "red"\n[cluster.other]\nhosts = ["well"]\nuser = "root"\n')
+    assert main(["--cluster", "good", command]) == 0
+    printed = capsys.readouterr()
+    assert re.fullmatch(r"coroctl: \S+config.toml\D+3: unknown key colur; .*\n", printed.err)
+    assert "colur" not in printed.out
+
+
 @pytest.mark.parametrize("command", ["-l", "status", "links"])
 def test_a_host_that_cannot_be_read_is_named_once_with_its_remedy(write, capsys, command):
     assert main(["--host", "refuses", command]) == 1
