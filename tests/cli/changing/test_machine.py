@@ -14,7 +14,7 @@ from coroctl.changes import ChangeKind, Verdict
 from coroctl.control.change import ChangeClient
 from coroctl.control.operations import OperationRequest
 from coroctl.decision.lease_types import Identity
-from coroctl.decision.settings import Settings
+from coroctl.decision.settings import Fencing, Settings
 from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.types import Seen
 from coroctl.model import NodeId, VmSummary
@@ -240,6 +240,28 @@ async def test_confirm_dead(tmp_path: Path, monkeypatch: Any, capsys: Any, keybo
         assert (failure.node, failure.why, failure.machines) == (TWO, "confirmed dead by an operator", 3)
         assert await typed(cluster, THREE, monkeypatch, "confirm-dead", "node2") == 0
         assert "nothing to do: no managed VM belongs to node2" in capsys.readouterr().out
+
+
+async def test_confirm_dead_advises_waiting_only_until_fencing_has_failed(tmp_path, monkeypatch):
+    async with machines(tmp_path, Settings(Identity(1, ""), (), fencing=Fencing.AGENT)) as cluster:
+        assert await typed(cluster, ONE, monkeypatch, "vm", "adopt", "a", "node2", "--yes") == 0
+        cluster.power.agents[TWO] = "hangs"
+        cluster.sim_nodes[TWO].power_off()
+        here = cluster.served[ONE]
+        request = OperationRequest(ChangeKind.CONFIRM_DEAD, TWO)
+
+        async def read_advice():
+            preflight = await asyncio.to_thread(ChangeClient(here.client()).preflight, request)
+            [check] = [one for one in preflight.checks if one.name == "recovery"]
+            assert check.verdict is Verdict.WARN
+            return check.reason
+
+        await until(lambda: bool(here.vms()["recovery"]))
+        assert await read_advice() == "recovery is automatic, and waits for the fence agent to finish: wait, if you can"
+        await until(lambda: any(wait["why"] for wait in here.vms()["recovery"]))
+        assert await read_advice() == (
+            "fencing has failed (no end in time), and is being retried: switch node2 off yourself before you confirm"
+        )
 
 
 def is_silent(cluster: Nodes, node: NodeId) -> bool:

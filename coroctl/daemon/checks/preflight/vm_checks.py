@@ -340,7 +340,11 @@ def _recovery(subject: Subject) -> Iterator[Check]:
         return
     why = f" ({found.why})" if found.why else ""
     left = f", about {max(found.until_s - int(time.time()), 0)} s more" if found.until_s else ""
-    if found.waits_for in BY_ITSELF:
+    if found.waits_for in BY_ITSELF and found.why and not found.booting:
+        # A broken fence device is retried for ever, so the advice to wait could keep the VMs down all night.
+        text = f"fencing has failed{why}, and is being retried: switch {subject.name} off yourself before you confirm"
+        yield Check("recovery", Verdict.WARN, text)
+    elif found.waits_for in BY_ITSELF:
         text = f"recovery is automatic, and waits for {reasons.sentence(found.code)}{left}{why}: wait, if you can"
         yield Check("recovery", Verdict.WARN, text)
     else:
