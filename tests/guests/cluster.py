@@ -20,7 +20,15 @@ from tests.lab.setting_up.packages import TOP
 
 LEASE_MS = 7000
 _PORTS = [f"allow from 10.0.0.0/28 to any port {port}" for port in ("5405 proto udp", "420")]
-"""The manual's ports. Its ufw profile replaces them after the upgrade, since the former release has none."""
+"""The manual's ports. Its ufw profile replaces them after the upgrade, since it comes with the package."""
+_SET_UP_ATTEMPTS = 3
+_SLOW_START = f"""
+    for unit in corolistener corolistener-guard; do
+        mkdir -p /etc/systemd/system/$unit.service.d
+        printf '[Service]\\nTimeoutStartSec={PATIENCE_S}\\n' >/etc/systemd/system/$unit.service.d/slow-start.conf
+    done
+"""
+"""An emulated processor can take longer to import the daemon than its unit allows for the start."""
 _REQUIREMENTS = TOP / "docs/guide/requirements.md"
 _EXPECTED_ALARMS = ("flapping", "node.flapping", "token", "latency", "starved", "clock")
 """Alarms that count the faults of the last ten minutes, or that come from slow processors and the lack of NTP."""
@@ -39,10 +47,11 @@ class Cluster:
             return list(threads.map(lambda guest: guest.run(script, stdin), self.guests))
 
     def prepare(self):
-        """Give each guest its firewall."""
+        """Give each guest its firewall, and enough time to start the daemon."""
         for guest in self.guests:
             guest.wait_booted()
         self.on_all("; ".join(f"ufw {rule}" for rule in ("allow 22,80/tcp", *_PORTS, "--force enable")))
+        self.on_all(_SLOW_START)
 
     def set_up(self, package):
         """Run ``init --hosts`` of the checkout in whose dist/ the package is, and then set fencing up."""
@@ -55,7 +64,11 @@ class Cluster:
         init = f"init --hosts {hosts} --virtual-ip {VIRTUAL_IP} --service nginx.service --service-port 80"
         init += f" --lease-ms {LEASE_MS} --heartbeat-ms 1000 --package {package} --yes"
         command = [*self.network.enter, "env", *environment, sys.executable, "-Pm", "coroctl", *init.split()]
-        result = attempt(command, timeout_s=3 * PATIENCE_S)
+        for _ in range(_SET_UP_ATTEMPTS):  # A slow guest can miss one of init's deadlines; the same command continues.
+            result = attempt(command, timeout_s=3 * PATIENCE_S)
+            print(result.stdout, result.stderr)
+            if result.returncode == 0:
+                break
         assert result.returncode == 0, result.stdout + result.stderr
         fence_conf = "".join(guest.fence_section for guest in self.guests)
         self.on_all("umask 077; cat >/etc/corolistener/fence.conf", fence_conf)

@@ -1,4 +1,4 @@
-"""A cluster's life on real kernels: the former release sets it up, it is upgraded, and then it meets each fault.
+"""A cluster's life on real kernels: the last release sets it up, it is upgraded, and then it meets each fault.
 
 The firewall follows docs/guide/requirements.md. docs/reference/platforms.md tells users what these tests show.
 """
@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from coroctl import __version__
-from tests.compat import version_of
+from tests.compat import LAST_RELEASE, version_of
 from tests.guests.cluster import LEASE_MS, Cluster, status
 from tests.guests.guest import wait
 from tests.guests.judge import ADDRESS, SERVICE, Judge, overlaps
@@ -24,7 +24,6 @@ from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.long(piece="guests"), pytest.mark.timeout(5400)]
 
-FORMER = "cfa4e69a"
 PIDS = "systemctl show -P MainPID corosync corolistener corolistener-guard"
 RUNNING_VERSION = """python3 -c 'from coroctl.client import Client; print(Client().snapshot(60)["program"])'"""
 BOOT = "cat /proc/sys/kernel/random/boot_id"
@@ -43,14 +42,15 @@ def upgraded():
     """The cluster, and the nodes that served in turn during its upgrade."""
     with ExitStack() as stack:
         folder = Path(stack.enter_context(TemporaryDirectory(prefix="guests-")))
-        (folder / FORMER).mkdir()
-        former, present = package_of(FORMER, folder / FORMER), packages.deb()
+        (folder / LAST_RELEASE).mkdir()
+        former = package_of(LAST_RELEASE, folder / LAST_RELEASE)
+        present = packages.deb()
         cluster = Cluster(stack, folder)
         stack.callback(cluster.describe)
         cluster.prepare()
         with Judge(cluster.network, exclusive=[ADDRESS]):  # Until the set-up stops it, nginx runs everywhere.
             cluster.set_up(former)
-        assert cluster.on_all("coroctl --version") == [f"coroctl {version_of(FORMER)}"] * 3
+        assert cluster.on_all("coroctl --version") == [f"coroctl {version_of(LAST_RELEASE)}"] * 3
         with Judge(cluster.network) as judge:
             cluster.upgrade(present)
             cluster.wait_healthy()
