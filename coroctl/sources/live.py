@@ -178,6 +178,8 @@ class Watch:
         self._set_latest(self._manager.add_to(known))
 
     def _set_latest(self, snapshot: Snapshot) -> None:
+        if self._asking_since is not None:  # The last call has returned; our own work since then is no silence.
+            self._asking_since = time.monotonic()
         self._latest = Update(snapshot, time.monotonic())
         if not self._stopping.is_set():
             self._publish(self._latest)

@@ -62,6 +62,24 @@ def test_a_corosync_that_is_busy_from_the_start_is_reported(monkeypatch) -> None
     assert "cannot form a ring" in one.latest().snapshot.reason
 
 
+def test_the_time_that_a_slow_host_spends_on_an_answer_is_not_held_against_corosync(monkeypatch) -> None:
+    clock = Mock(monotonic=Mock(return_value=100.0), time=time.time)
+    monkeypatch.setattr("coroctl.sources.live.time", clock)
+
+    def work_slowly(snapshot, _now):
+        clock.monotonic.return_value += 2 * SILENT_S
+        return snapshot
+
+    one = Watch("/nonexistent/corosync.conf", recent=work_slowly)
+    one._listening = Mock(apply=lambda snapshot: snapshot)
+    one._manager = Mock(add_to=lambda snapshot, **_: snapshot)
+    one._has_emitted = True
+    seen = []
+    one._publish = lambda _update: seen.append(one.latest().snapshot.availability)
+    one._read(Mock(read=lambda: WELL, with_links=lambda snapshot: snapshot))
+    assert seen == [Availability.ANSWERED] * 2
+
+
 def test_an_unexpected_error_is_shown_and_the_watch_goes_on(monkeypatch) -> None:
     monkeypatch.setattr("coroctl.sources.live.RETRY_S", (0,))
     one, updates = Watch("/nonexistent/corosync.conf"), queue.Queue()
