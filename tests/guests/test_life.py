@@ -25,6 +25,7 @@ from tests.safety import must_hold
 pytestmark = [pytest.mark.lab, pytest.mark.long(piece="guests"), pytest.mark.timeout(5400)]
 
 PIDS = "systemctl show -P MainPID corosync corolistener corolistener-guard"
+GUARD_KILLS = "journalctl -b -u corolistener-guard | grep -c 'processes killed: .* of corolistener.service' || true"
 RUNNING_VERSION = """python3 -c 'from coroctl.client import Client; print(Client().snapshot(60)["program"])'"""
 BOOT = "cat /proc/sys/kernel/random/boot_id"
 HANG = "systemctl service-watchdogs no; systemctl kill -s STOP --kill-whom=main"
@@ -187,7 +188,8 @@ def test_memory_pressure(cluster):
     hog = "systemd-run -u hog -p OOMPolicy=continue sh -c 'while :; do tail /dev/zero; done'"
     limits = dict.fromkeys(("bps", "bps_rd", "bps_wr", "iops_rd", "iops_wr"), 0)
     with fault(cluster, failovers=1) as (master, judge):
-        pids = master.run(PIDS)
+        corosync, daemon, guard = master.run(PIDS).split()
+        kills_before = master.run(GUARD_KILLS)
         master.hypervisor("block_set_io_throttle", device="disk", iops=100, **limits)
         master.start(hog)
         wait_oom_kills(master, 5)
@@ -198,7 +200,10 @@ def test_memory_pressure(cluster):
             wait_oom_kills(master, 2)
         master.hypervisor("block_set_io_throttle", device="disk", iops=0, **limits)
         master.run("systemctl stop hog")
-    assert master.run(PIDS) == pids
+    if master.run(GUARD_KILLS) != kills_before:  # The daemon had not cleaned up by the end of its lease.
+        daemon = master.run("systemctl show -P MainPID corolistener")
+    assert master.run(PIDS).split() == [corosync, daemon, guard]
+    assert set(re.findall(r"Killed process \d+ \((.*?)\)", master.console)) == {"tail"}
 
 
 def test_an_upgrade_of_libc_with_needrestart(cluster):
