@@ -291,8 +291,9 @@ def test_taken_away_it_leaves_nothing_and_installed_offline_it_works(master: Ser
 
 
 def bring_wheels(master: Served, folder: Path) -> None:
-    """A folder of packages, made here and unpacked on both nodes."""
-    subprocess.run([TOP / "scripts/install", "wheels", folder], check=True, capture_output=True, timeout=200)
+    """A folder of packages for the system's Python, made here and unpacked on both nodes."""
+    build = ["env", "PYTHON=/usr/bin/python3", TOP / "scripts/install", "wheels", folder]
+    subprocess.run(build, check=True, capture_output=True, timeout=200)
     packed = subprocess.run(["tar", "-c", "-C", folder, "."], check=True, capture_output=True).stdout
     for each in master.lab.plan.nodes:
         words = node.enter(master.lab.plan, each)
