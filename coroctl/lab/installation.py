@@ -197,7 +197,8 @@ def python() -> Path:
     """Return the host's own Python if it has this version and can make environments; else the one that runs this."""
     if _SYSTEM_PYTHON.exists() and sys.version_info[:2] == _version(_SYSTEM_PYTHON):
         return _SYSTEM_PYTHON
-    return Path(sys.base_prefix) / "bin/python3"
+    # A version manager's link may be in a home directory, which the nodes' other users cannot enter.
+    return Path(sys.base_prefix).resolve() / "bin/python3"
 
 
 def _version(python: Path) -> tuple[int, ...]:

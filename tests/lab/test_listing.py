@@ -108,7 +108,7 @@ def test_without_the_right_to_ask(three_nodes: Lab) -> None:
         "import os, coroctl.cli.node_list, coroctl.sources.corosync.api, coroctl.sources.query\n"
         "import json, socket, coroctl.sources.corolistener.client, coroctl.conf.cluster, coroctl.conf.files\n"
         "import coroctl.sources.config.snapshot, coroctl.sources.corolistener.snapshot\n"
-        "import coroctl.sources.corolistener.roles, grp, pathlib, pwd\n"
+        "import coroctl.sources.corolistener.roles, glob, grp, pathlib, pwd\n"
         "from coroctl.cli.main import main\n"
         "os.setgroups([]); os.setgid(65534); os.setuid(65534)\n"
         "raise SystemExit(main(['-l']))\n"

@@ -13,6 +13,7 @@ import time
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, TypeVar
 
+from coroctl.system_calls import pidfd_open, pidfd_send_signal
 from pycorosync.corotypes import Track
 from pycorosync.quorum import Quorum, QuorumNotification
 
@@ -41,21 +42,21 @@ def pid() -> int:
 def frozen() -> Iterator[None]:
     """corosync stopped by SIGSTOP for the time of the block, which may kill it."""
     number = pid()
-    descriptor = os.pidfd_open(number)
-    signal.pidfd_send_signal(descriptor, signal.SIGSTOP)
+    descriptor = pidfd_open(number)
+    pidfd_send_signal(descriptor, signal.SIGSTOP)
     try:
         yield
     finally:
         with suppress(ProcessLookupError):
-            signal.pidfd_send_signal(descriptor, signal.SIGCONT)
+            pidfd_send_signal(descriptor, signal.SIGCONT)
         os.close(descriptor)
 
 
 def kill() -> None:
     """SIGKILL; returns when the process is gone."""
-    descriptor = os.pidfd_open(pid())
+    descriptor = pidfd_open(pid())
     try:
-        signal.pidfd_send_signal(descriptor, signal.SIGKILL)
+        pidfd_send_signal(descriptor, signal.SIGKILL)
         assert select.select([descriptor], [], [], DEADLINE)[0], "corosync survived SIGKILL"
     finally:
         os.close(descriptor)

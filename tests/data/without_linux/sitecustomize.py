@@ -1,6 +1,7 @@
 """With this folder in PYTHONPATH, Python lacks the calls and the files that only Linux has."""
 
 import importlib
+import os
 import re
 import sys
 
@@ -19,6 +20,7 @@ for name, pattern in ONLY_LINUX.items():
     module = importlib.import_module(name)
     for attribute in filter(re.compile(pattern).fullmatch, dir(module)):
         delattr(module, attribute)
+os.process_cpu_count = os.cpu_count  # as from Python 3.13 on, where there is no sched_getaffinity
 
 
 def refuse(event, arguments):

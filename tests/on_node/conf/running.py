@@ -13,6 +13,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.system_calls import pidfd_open
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -70,7 +72,7 @@ def _notify_socket(path: str) -> Iterator[socket.socket]:
 
 
 def _wait_ready(process: subprocess.Popen[bytes], ready: socket.socket) -> bool:
-    ended = os.pidfd_open(process.pid)
+    ended = pidfd_open(process.pid)
     try:
         watched: list[int | socket.socket] = [ended, ready]
         readable, _, _ = select.select(watched, [], [], TIMEOUT_S)
