@@ -173,6 +173,7 @@ def test_what_is_typed_while_the_terminal_reads_nothing_costs_no_memory(console:
 
 def test_it_goes_on_when_the_terminal_reads_again(console: OnATerminal) -> None:
     stall(console)
+    os.write(console.master, b"l")  # Each earlier one was taken back, perhaps before it was drawn.
     console.until(b"Connectivity")
     termios.tcflush(console.slave, termios.TCIFLUSH)
     console.written = b""
