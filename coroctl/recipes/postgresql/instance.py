@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import json
 import os
 import pwd
@@ -14,6 +15,8 @@ from coroctl.errors import CoroctlError
 SETTINGS = Path("/etc/corolistener/postgresql.json")
 TOOL_ENVIRONMENT = {"LC_ALL": "C", "PGCONNECT_TIMEOUT": "3"}
 PSQL = ("--no-psqlrc", "--no-password", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1")
+_IMPORTED_ON_DEMAND = ("ctypes", "glob")
+"""`system_calls` needs the first on some builds of Python, and pathlib the second from Python 3.15 on."""
 _NO_CONNECTION = 2
 
 
@@ -66,6 +69,8 @@ class Instance(NamedTuple):
         if os.geteuid() != account.pw_uid:
             if os.geteuid() != 0:
                 raise PostgresError(f"run this as root or as {self.user}")
+            for module in _IMPORTED_ON_DEMAND:  # Python may be installed where only root can read it.
+                importlib.import_module(module)
             os.initgroups(self.user, account.pw_gid)
             os.setgid(account.pw_gid)
             os.setuid(account.pw_uid)
