@@ -261,7 +261,7 @@ def test_stopped_it_leaves_no_address_no_manager_and_nobody_may_start_one(master
 @pytest.mark.timeout(600)
 def test_taken_away_it_leaves_nothing_and_installed_offline_it_works(master: Served, tmp_path: Path) -> None:
     bring_wheels(master, tmp_path)
-    offline = ("WHEELS=/root/wheels", "PYTHON=/usr/bin/python3")
+    offline = ("WHEELS=/root/wheels", f"PYTHON={installation.python()}")
 
     assert "PURGE=1" in master.install("uninstall")
     assert master.leftovers() == {"/etc/corolistener", "/var/lib/corolistener", "/var/log/corolistener.log"}
@@ -291,8 +291,8 @@ def test_taken_away_it_leaves_nothing_and_installed_offline_it_works(master: Ser
 
 
 def bring_wheels(master: Served, folder: Path) -> None:
-    """A folder of packages for the system's Python, made here and unpacked on both nodes."""
-    build = ["env", "PYTHON=/usr/bin/python3", TOP / "scripts/install", "wheels", folder]
+    """A folder of packages for the nodes' Python, made here and unpacked on both nodes."""
+    build = ["env", f"PYTHON={installation.python()}", TOP / "scripts/install", "wheels", folder]
     subprocess.run(build, check=True, capture_output=True, timeout=200)
     packed = subprocess.run(["tar", "-c", "-C", folder, "."], check=True, capture_output=True).stdout
     for each in master.lab.plan.nodes:
