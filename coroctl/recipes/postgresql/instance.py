@@ -16,7 +16,7 @@ SETTINGS = Path("/etc/corolistener/postgresql.json")
 TOOL_ENVIRONMENT = {"LC_ALL": "C", "PGCONNECT_TIMEOUT": "3"}
 PSQL = ("--no-psqlrc", "--no-password", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1")
 _IMPORTED_ON_DEMAND = ("ctypes", "glob")
-"""`system_calls` needs the first on some builds of Python, and pathlib the second from Python 3.15 on."""
+"""Modules that are imported at first use: ctypes by `system_calls`, and glob by pathlib from Python 3.15 on."""
 _NO_CONNECTION = 2
 
 

@@ -20,7 +20,7 @@ for name, pattern in ONLY_LINUX.items():
     module = importlib.import_module(name)
     for attribute in filter(re.compile(pattern).fullmatch, dir(module)):
         delattr(module, attribute)
-os.process_cpu_count = os.cpu_count  # as from Python 3.13 on, where there is no sched_getaffinity
+os.process_cpu_count = os.cpu_count  # Linux's version calls sched_getaffinity, which is now gone.
 
 
 def refuse(event, arguments):
