@@ -290,3 +290,10 @@ def test_the_effect_of_a_failure_is_not_added_to_an_earlier_complaint():
     banned = "shop cannot run on node3 due to reaching migration threshold (clean up resource to allow again)"
     complaint, failure = cluster.log(104, 2, f"pacemaker-schedulerd[41]:  warning: {banned}").analysis().incidents
     assert (complaint.end, failure.cause.code) == (ZERO + 50, "resource")
+
+
+def test_an_incident_that_is_only_a_message_is_one_line_of_the_history():
+    message = "Resource start-up disabled since no STONITH resources have been defined"
+    cluster = Cluster().log(100, 1, f"pacemaker-schedulerd[7]: error: {message}")
+    story = story_of(Past((), {}, 0, ZERO + 1000), cluster.evidence())
+    assert [line.text for line in story.happenings] == [f'node1 logged "{message}"']

@@ -66,10 +66,11 @@ def _incident(past: Past, incident: Incident, moves: Sequence[Move]) -> Iterator
         for step in each_step(incident.steps, incident.nodes)
         if step.code in ("booted", "maintenance", "maintenance-over") or not (step.clues and is_single(step.clues[0]))
     ]
+    summary = text.summary(text.renamed(incident, past.short))
     if steps or "drill" in incident.cause.fields:
-        summary = text.summary(text.renamed(incident, past.short))
         yield Happening(incident.begin, incident.severity, summary, incident.cause.evidence, code=OF_INCIDENT)
-    lines = (_step(past, step, OF_INCIDENT) for step in _without_moves(steps, incident, moves))
+    worded = (_step(past, step, OF_INCIDENT) for step in _without_moves(steps, incident, moves))
+    lines = (line for line in worded if line.text != summary)  # The summary of a logged message is that message.
     for one in {(int(one.at), one.text): one for one in lines}.values():  # systemd and corosync both log a stop
         is_planned = incident.is_planned and one.severity is Severity.WARNING
         yield one._replace(severity=Severity.INFO) if is_planned else one
