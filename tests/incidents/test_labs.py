@@ -22,7 +22,7 @@ LABS = {
         "cut node3 --silent": "known: node3 was cut off; node1 took over in 1.2 s; fenced; 1 VM restarted",
         "systemctl reboot": "known: node1 was rebooted; switchover to node3",
         "coroctl suspend node1": "known: node1 was suspended",
-        "kill node1, node2": "likely: node1 and node2 failed; no master for 15 s; no quorum for 14 s; 1 VM restarted",
+        "kill node1, node2": "likely: node1 and node2 failed; no master for 15 s; no quorum for 14 s",
     },
     "corosync": {
         "lab up": "known: node1, node2 and node3 started",

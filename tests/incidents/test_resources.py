@@ -61,6 +61,37 @@ def test_a_stop_that_is_blocked_or_without_quorum_proves_nothing(reason):
     assert titles(stop(Cluster(), reason=reason)) == []
 
 
+def lose_quorum_around_db():
+    """db runs on node2, which stops it when it is left alone. node1 returns, and brings back the quorum at 307."""
+    cluster = act(Cluster(), 10, 2, "start").lose(50, [1, 2], [3]).lose(200, [2], [1])
+    plan(cluster, 208, "Stop", node=2, reason="  due to no quorum")
+    return act(cluster, 209, 2, "stop").log(210, 2, COMPLETE).boot(300, 1, [2])
+
+
+def list_restarts(cluster):
+    steps = (step for incident in cluster.analysis().incidents for step in incident.steps)
+    return [(step.node, step.fields["names"]) for step in steps if step.code == "resource-restarted"]
+
+
+@pytest.mark.parametrize(("node", "successor"), [(1, "node1"), (2, "")])
+def test_a_resource_that_waited_for_quorum_is_restarted_wherever_it_starts(node, successor):
+    cluster = act(lose_quorum_around_db(), 309, node, "start")
+    assert list_restarts(cluster) == [(f"node{node}", ["db"])]
+    incident = cluster.analysis().incidents[-1]
+    assert text.summary(incident) == f"node1 failed; no quorum for 2 min; 1 resource restarted on node{node}"
+    assert incident.successor == successor
+
+
+def test_only_the_first_start_after_the_return_of_quorum_belongs_to_its_loss():
+    cluster = act(lose_quorum_around_db(), 309, 2, "start")
+    act(act(cluster, 340, 2, "stop"), 341, 1, "start")
+    assert list_restarts(cluster) == [("node2", ["db"])]
+
+
+def test_a_start_long_after_the_return_of_quorum_has_another_reason():
+    assert list_restarts(act(lose_quorum_around_db(), 3000, 2, "start")) == []
+
+
 def test_a_plan_that_was_not_carried_out_proves_nothing():
     assert titles(plan(Cluster(), 100, "Stop")) == []
 

@@ -19,6 +19,7 @@ from coroctl.analysis.history.incidents.causes.troubles import Episode
 from coroctl.analysis.history.incidents.episodes import BEGIN, is_planned
 from coroctl.analysis.history.incidents.masters import elected_by
 from coroctl.analysis.history.incidents.reading.facts import Fact
+from coroctl.analysis.history.incidents.reading.restarts import find_repeated_recoveries, find_waits_for_quorum
 from coroctl.analysis.history.incidents.shared_disks import unmount_steps
 from coroctl.analysis.history.incidents.values import KNOWN, LIKELY, UNKNOWN
 
@@ -75,6 +76,8 @@ class Effects:
         self._begins = sorted(self._case, key=BEGIN)
         self._ends = sorted(self._case, key=END)
         self._quorum_losses: list[tuple[float, Case]] = []
+        self._quorum_gaps: list[tuple[float, float, Case]] = []
+        """When quorum was lost and when it came back, for each loss that has ended."""
         self._add_quorum(states)
 
     def add_gap(self, gap: Gap) -> None:
@@ -244,7 +247,9 @@ class Effects:
                 said = self._facts.first("quorum-gained", None, now.at, now.at + 1)
                 clues = said.clues if said else ()
                 case.effects.append(Fact(now.at, "quorum-back", "", "", {"seconds": now.at - since}, clues))
-                case.end, lost = max(case.end, now.at), None
+                case.end = max(case.end, now.at)
+                self._quorum_gaps.append((since, now.at, case))
+                lost = None
         if lost is not None:
             lost[0].end = inf
 
@@ -278,7 +283,12 @@ class Effects:
         return case
 
     def add_restarts(self, moves: Sequence[Move], titles: Mapping[str, str]) -> None:
-        """Add the VMs and resources that were started on another node. `titles`: the names of guests."""
+        """Add the VMs and resources that were started on another node, or that had waited for quorum.
+
+        `titles` has the names of guests.
+        """
+        repeated = find_repeated_recoveries(self._facts)
+        waits = find_waits_for_quorum(self._facts)
         formers = {(one.name, one.at): one.former for one in moves if one.former}
         places: dict[str, tuple[str, str]] = {}
         for fact in self._facts.find("vm-started resource-started recovered"):
@@ -288,11 +298,23 @@ class Effects:
                 former = place
             former = formers.get((name, fact.at), former)
             places[name] = (former, fact.node)
-            moved = fact.kind == "recovered" or (fact.kind == "resource-started" and former != fact.node)
-            if moved and (case := self._moved_by(fact, self._facts.host(fact.fields.get("from", former)))):
+            is_recovery = fact.kind == "recovered" and id(fact.clues[0]) not in repeated
+            moved = is_recovery or (fact.kind == "resource-started" and former != fact.node)
+            case = self._moved_by(fact, self._facts.host(fact.fields.get("from", former))) if moved else None
+            if case is None and id(fact) in waits:
+                case = self._find_quorum_loss(waits[id(fact)], fact.at)
+            if case is not None:
                 kind = "vm-restarted" if fact.recorded or name.startswith(("vm:", "ct:")) else "resource-restarted"
-                case.effects.append(fact._replace(kind=kind, fields={"name": name, "title": titles.get(name, "")}))
+                fields = {"name": name, "title": titles.get(name, ""), "has_moved": moved}
+                case.effects.append(fact._replace(kind=kind, fields=fields))
                 case.end = max(case.end, fact.at)
+
+    def _find_quorum_loss(self, held_at: float, started_at: float) -> Case | None:
+        """Return the loss of quorum during which a resource was held down, if its start followed the end of that."""
+        for lost, back, case in reversed(self._quorum_gaps):
+            if lost - SLACK_S <= held_at <= back + SLACK_S and started_at <= back + FOLLOWS_S:
+                return case
+        return None
 
     def _moved_by(self, fact: Fact, former: str) -> Case | None:
         if episode := self._away.at(former, fact.at):

@@ -152,7 +152,9 @@ def _incident(evidence: Evidence, case: Case) -> Incident:
     gaps = served or [one for one in effects if one.kind == "quorum-back"]
     known = [one.number("seconds") for one in gaps if one.fields.get("seconds") is not None]
     successors = [one.node for one in served if one.kind == "took-over"]
-    successors += [step.node for step in restarts if not step.clues[0].recorded]
+    # A node that only restarts its own resources takes over nothing.
+    targets = {effect.node for effect in effects if effect.fields.get("has_moved")}
+    successors += [step.node for step in restarts if step.node in targets and not step.clues[0].recorded]
     still = tuple(_open(case, steps)) if case.end == inf else ()
     return Incident(
         begin=min([case.begin, *(step.at for step in steps if step.code != "logged")]),

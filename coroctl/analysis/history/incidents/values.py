@@ -181,7 +181,7 @@ class Incident(NamedTuple):
     """How long no node served or, without corolistener, had quorum; None if that is not known."""
     fenced: tuple[str, ...] = ()
     restarted: tuple[str, ...] = ()
-    """The VMs or resources that were started elsewhere."""
+    """The VMs or resources that were started elsewhere, or that Pacemaker started again once quorum was back."""
     open: tuple[Step, ...] = ()
     """The steps that have not been undone, such as a node that is still offline."""
     of_witness: bool = False

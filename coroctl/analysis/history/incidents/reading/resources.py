@@ -31,6 +31,11 @@ def shows_running(clue: Clue) -> bool:
     return clue.code == "pcmk-action-done" and clue.fields.get("action") in ("start", "migrate_from", "monitor")
 
 
+def is_for_lack_of_quorum(clue: Clue) -> bool:
+    """Whether a line is a plan that stops a resource, or blocks its start, because there is no quorum."""
+    return clue.code == "pcmk-action-planned" and "no quorum" in clue.fields.get("reason", "")
+
+
 class Resources:
     """What is known of the resources: from the logs and, on a running cluster, from their present configuration."""
 

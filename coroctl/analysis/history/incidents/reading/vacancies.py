@@ -15,7 +15,7 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.incidents.reading.facts import AT, Fact
-from coroctl.analysis.history.incidents.reading.resources import name_resource, shows_running
+from coroctl.analysis.history.incidents.reading.resources import is_for_lack_of_quorum, name_resource, shows_running
 from coroctl.analysis.history.moves.pacemaker_log import SKEW_S
 
 if TYPE_CHECKING:
@@ -154,7 +154,7 @@ class _Tracker:
         """Whether a resource is stopped at the end of a whole transition, given the last plan for it."""
         action = plan.fields.get("action")
         is_blocked = plan.line.rstrip(" )").endswith("blocked")
-        if "no quorum" in plan.fields.get("reason", ""):
+        if is_for_lack_of_quorum(plan):
             return False
         if action == "Stop":
             return not is_blocked
