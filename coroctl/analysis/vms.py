@@ -111,8 +111,11 @@ class VmView(NamedTuple):
 
 
 def shown_reason(why: str, *, has_started: bool) -> str:
-    """Word the reason of a move. RECOVERY is stored with the grant, before anybody knows whether the start succeeds."""
-    return "assigned for a start" if why == RECOVERY and not has_started else worded(why)
+    """Word the reason of a move. RECOVERY is stored with the grant, before anybody knows whether the start succeeds.
+
+    Without evidence of a start, the words must suit both a VM that is still starting and one that has stopped since.
+    """
+    return "for recovery" if why == RECOVERY and not has_started else worded(why)
 
 
 def stopped_vms(managed: int, should_run: int | None, stopped_with_all: int) -> str:

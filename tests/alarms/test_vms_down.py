@@ -191,8 +191,17 @@ def test_the_state_tells_why_a_vm_is_off(vm, shown):
 def test_only_a_vm_that_has_started_is_recovered():
     assert row_of(UP).described_move(str) == "to 2: recovered"
     for vm in (FAILED._replace(node=TWO), FAILED._replace(node=TWO, seen=Seen.PAUSED), UP._replace(seen_on=THREE)):
-        assert row_of(vm).described_move(str) == "to 2: assigned for a start"
+        assert row_of(vm).described_move(str) == "to 2: for recovery"
     assert row_of(STOPPED, KEPT_OFF).described_move(str) == "to 2: defined there while stopped"
+
+
+@pytest.mark.parametrize("vm", [STOPPED, OFF])
+def test_the_last_move_of_a_vm_that_has_stopped_since_promises_no_start(vm):
+    assert row_of(vm).described_move(str) == "to 2: for recovery"
+
+
+def test_a_vm_that_was_adopted_again_on_another_node_has_no_last_move():
+    assert row_of(UP._replace(node=THREE, seen_on=THREE)).last_move is None
 
 
 def test_vms_that_wait_for_start_all_are_mentioned_without_an_alarm():

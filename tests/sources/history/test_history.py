@@ -343,7 +343,7 @@ def test_vms_that_move_together() -> None:
     assert told(*granted, *started) == ["db, mail and web1 assigned to node3: recovered"]
     assert told(*granted, *recovery(THREE, 15, "db"), *recovery(ONE, 15, "mail")[1:]) == [
         "db assigned to node3: recovered",
-        "mail and web1 assigned to node3: assigned for a start",
+        "mail and web1 assigned to node3: for recovery",
     ]
 
 
@@ -360,6 +360,39 @@ def test_an_outage_of_a_vm_and_its_restart(event: str) -> None:
         "db stopped on node2: it was powered off",
         "node2 started db",
     ]
+
+
+def fail_over_db() -> list[Record]:
+    """node1 fails with db, which node2 recovers. node1 returns at 200."""
+    granted = record(TWO, 110, "machine-granted", machine="db", of=2, text="recovered")
+    loss = everywhere(100, "2.c", "2 3")
+    return [*START, *loss, granted, *recovery(TWO, 111, "db"), *everywhere(200, "1.10", "1 2 3")]
+
+
+@pytest.mark.parametrize("since", [0, 300], ids=["with the recovery", "after the recovery"])
+def test_a_later_crash_of_a_recovered_vm_is_no_part_of_another_incident(since: float) -> None:
+    unrelated = (*everywhere(400, "1.14", "1 2"), *everywhere(450, "1.18", "1 2 3"))
+    crash = (record(TWO, 900, "machine-crashed", machine="db", text="it was killed"), *recovery(TWO, 902, "db"))
+    read = [*START, *(one for one in (*fail_over_db()[1:], *unrelated, *crash) if one.at >= since)]
+    assert told(*read, since=300) == [
+        "node3 failed",
+        "node3 left the membership",
+        "node3 rejoined the cluster",
+        "db stopped on node2: it was killed",
+        "node2 started db",
+    ]
+
+
+def test_a_recovered_vm_that_starts_again_after_its_node_was_away_is_told_once() -> None:
+    away = (*everywhere(400, "1.14", "1 3"), *everywhere(450, "1.18", "1 2 3"))
+    lines = told(*fail_over_db(), *away, *recovery(TWO, 455, "db"), since=300)
+    assert [line for line in lines if "db" in line or "VM" in line] == ["node2 started db"]
+
+
+def test_a_vm_can_be_recovered_twice_on_the_same_node() -> None:
+    away = (*everywhere(400, "1.14", "1 3"), *everywhere(450, "1.18", "1 2 3"))
+    granted = record(ONE, 454, "machine-granted", machine="db", of=2, text="recovered")
+    assert "node2 restarted db" in told(*fail_over_db(), *away, granted, *recovery(TWO, 455, "db"), since=300)
 
 
 def test_a_live_migration_is_not_told_as_a_stop() -> None:
@@ -400,7 +433,7 @@ def test_a_start_that_fails_is_told_with_its_reason() -> None:
     granted = [record(TWO, at, "machine-granted", machine="db", of=2, text="recovered") for at in (10, 12)]
     failed = record(TWO, 11, "machine-command-failed", machine="db", text="start: no disk")
     assert told(granted[0], failed, granted[1]) == [
-        "db assigned to node2: assigned for a start",
+        "db assigned to node2: for recovery",
         "libvirt on node2 failed for db: start: no disk",
     ]
 

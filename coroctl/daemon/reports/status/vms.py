@@ -314,7 +314,8 @@ def seen(vm: ManagedVm, vm_state: VmState, facts: Facts) -> Seen:
 
 def row(vm: ManagedVm, move: Move | None, vm_state: VmState, facts: Facts) -> dict[str, Any]:
     moved = None
-    if move is not None:
+    # The history is kept by name, so a move to another node dates from before the VM was forgotten and adopted again.
+    if move is not None and move.target == vm.node:
         moved = {"from": move.source or None, "to": move.target or None, "why": move.why, "time_s": move.wall_s}
     return {
         "name": vm.name,
