@@ -120,8 +120,10 @@ def watch(folder: str, daemon: str = DAEMON) -> int:
     """Guard for ever. The daemon wakes the guard through its socket, but only the run file counts."""
     from coroctl.daemon.system.realtime import GUARD_PRIORITY, Realtime
 
-    for module in ("encodings.ascii", "select", "struct", "coroctl.daemon.programs.child"):
-        __import__(module)  # The disk may hang when the lease ends.
+    # The disk may hang when the lease ends, so nothing may be left to import then.
+    for module in ("encodings.ascii", "select", "struct"):
+        __import__(module)
+    _run(("true",), time.monotonic() + 1)  # What this imports on first use depends on Python's version.
     realtime = Realtime(GUARD_PRIORITY)
     if refused := realtime.start():
         print(f"guard: the host refuses {refused}", file=sys.stderr, flush=True)

@@ -115,10 +115,10 @@ def arm(folder: Path, guard_until: int, **values: object) -> None:
 
 
 @contextmanager
-def guarding(folder: Path) -> Iterator[Guarded]:
-    """Run the guard, and return when it listens."""
+def guarding(folder: Path, *options: str) -> Iterator[Guarded]:
+    """Run the guard, and return when it listens. The `options` are for Python."""
     ready = folder / "ready"
-    command = ["unshare", "--net", sys.executable, "-IS", guard.__file__, "watch", str(folder), DAEMON]
+    command = ["unshare", "--net", sys.executable, "-IS", *options, guard.__file__, "watch", str(folder), DAEMON]
     with GuardNotify(ready) as notify:
         process = subprocess.Popen(
             command, stderr=subprocess.PIPE, text=True, env={"NOTIFY_SOCKET": str(ready), "PATH": os.environ["PATH"]}
@@ -188,6 +188,17 @@ def test_nothing_of_a_master_outlives_its_lease(units: Units, guarded: Guarded, 
     assert "192.0.2.1/24" in guarded.addresses()
     assert not lock.exists()
     assert stranger.ended_by(now_us()) is None
+
+
+def test_it_imports_nothing_once_it_is_ready(units, tmp_path):
+    """An import reads the disk, which may hang when the lease ends."""
+    manager = units.run(SERVICE)
+    with guarding(tmp_path, "-X", "importtime") as guarded:
+        assert b"import time:" in os.read(guarded.process.stderr.fileno(), 1 << 20)
+        virtual_ip = {"ip": ADDRESS, "prefix": 32, "device": "lo"}
+        guarded.write(now_us(), virtual_ips=[virtual_ip], lock=str(tmp_path / "lock"))
+        manager.ended()
+        assert guarded.process.stderr.readline().startswith("guard: the lease ended")
 
 
 def test_every_member_is_killed_and_no_mount_may_start_any_more(units, guarded, link):
