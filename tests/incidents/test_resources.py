@@ -61,10 +61,10 @@ def test_a_stop_that_is_blocked_or_without_quorum_proves_nothing(reason):
     assert titles(stop(Cluster(), reason=reason)) == []
 
 
-def lose_quorum_around_db():
+def lose_quorum_around_db(reason="no quorum"):
     """db runs on node2, which stops it when it is left alone. node1 returns, and brings back the quorum at 307."""
-    cluster = act(Cluster(), 10, 2, "start").lose(50, [1, 2], [3]).lose(200, [2], [1])
-    plan(cluster, 208, "Stop", node=2, reason="  due to no quorum")
+    cluster = Cluster().lose(50, [1, 2], [3]).lose(200, [2], [1])
+    plan(cluster, 208, "Stop", node=2, reason=f"  due to {reason}")
     return act(cluster, 209, 2, "stop").log(210, 2, COMPLETE).boot(300, 1, [2])
 
 
@@ -73,13 +73,29 @@ def list_restarts(cluster):
     return [(step.node, step.fields["names"]) for step in steps if step.code == "resource-restarted"]
 
 
-@pytest.mark.parametrize(("node", "successor"), [(1, "node1"), (2, "")])
-def test_a_resource_that_waited_for_quorum_is_restarted_wherever_it_starts(node, successor):
-    cluster = act(lose_quorum_around_db(), 309, node, "start")
+@pytest.mark.parametrize("node", [1, 2])
+@pytest.mark.parametrize("reason", ["no quorum", "quorum freeze"])
+def test_a_resource_that_waited_for_quorum_is_restarted_wherever_it_starts(node, reason):
+    cluster = act(act(lose_quorum_around_db(reason), 10, 2, "start"), 309, node, "start")
     assert list_restarts(cluster) == [(f"node{node}", ["db"])]
+    summary = text.summary(cluster.analysis().incidents[-1])
+    assert summary == f"node1 failed; no quorum for 2 min; 1 resource restarted on node{node}"
+
+
+@pytest.mark.parametrize("is_first_start_logged", [False, True])
+def test_a_node_that_restarts_its_own_resource_takes_over_nothing(is_first_start_logged):
+    cluster = act(lose_quorum_around_db(), 309, 2, "start")
+    if is_first_start_logged:
+        act(cluster, 10, 2, "start")
     incident = cluster.analysis().incidents[-1]
-    assert text.summary(incident) == f"node1 failed; no quorum for 2 min; 1 resource restarted on node{node}"
-    assert incident.successor == successor
+    assert (incident.restarted, incident.successor) == (("db",), "")
+
+
+def test_a_stop_that_the_return_of_quorum_has_cancelled_explains_no_later_start():
+    cluster = act(Cluster(), 10, 2, "start").lose(50, [1, 2], [3]).lose(200, [2], [1])
+    plan(cluster, 208, "Stop", node=2, reason="  due to no quorum").join(209, [2], [1])
+    act(act(plan(cluster, 289, "Restart", node=2), 290, 2, "stop"), 291, 2, "start")
+    assert list_restarts(cluster) == []
 
 
 def test_only_the_first_start_after_the_return_of_quorum_belongs_to_its_loss():

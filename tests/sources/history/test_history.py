@@ -373,7 +373,7 @@ def fail_over_db() -> list[Record]:
 def test_a_later_crash_of_a_recovered_vm_is_no_part_of_another_incident(since: float) -> None:
     unrelated = (*everywhere(400, "1.14", "1 2"), *everywhere(450, "1.18", "1 2 3"))
     crash = (record(TWO, 900, "machine-crashed", machine="db", text="it was killed"), *recovery(TWO, 902, "db"))
-    read = [*START, *(one for one in (*fail_over_db()[1:], *unrelated, *crash) if one.at >= since)]
+    read = [*START, *(event for event in (*fail_over_db()[1:], *unrelated, *crash) if event.at >= since)]
     assert told(*read, since=300) == [
         "node3 failed",
         "node3 left the membership",
@@ -393,6 +393,13 @@ def test_a_vm_can_be_recovered_twice_on_the_same_node() -> None:
     away = (*everywhere(400, "1.14", "1 3"), *everywhere(450, "1.18", "1 2 3"))
     granted = record(ONE, 454, "machine-granted", machine="db", of=2, text="recovered")
     assert "node2 restarted db" in told(*fail_over_db(), *away, granted, *recovery(TWO, 455, "db"), since=300)
+
+
+@pytest.mark.parametrize("departure", ["machine-migrated", "machine-stopped"])
+def test_a_vm_that_has_moved_away_is_recovered_again_even_if_the_grant_is_missing(departure: str) -> None:
+    left = record(TWO, 250, departure, machine="db")
+    lines = told(*fail_over_db(), left, *everywhere(400, "2.14", "2 3"), *recovery(TWO, 410, "db"), since=300)
+    assert "node2 restarted db" in lines
 
 
 def test_a_live_migration_is_not_told_as_a_stop() -> None:

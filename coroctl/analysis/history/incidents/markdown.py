@@ -71,7 +71,7 @@ def _facts(incident: Incident, cluster: str) -> dict[str, str]:
         "Taken over by": incident.successor,
         "Downtime": text.downtime(incident),
         "Fenced": listed(incident.fenced),
-        "Restarted elsewhere": listed(incident.restarted),
+        "Restarted": listed(incident.restarted),
     }
 
 

@@ -33,7 +33,8 @@ def shows_running(clue: Clue) -> bool:
 
 def is_for_lack_of_quorum(clue: Clue) -> bool:
     """Whether a line is a plan that stops a resource, or blocks its start, because there is no quorum."""
-    return clue.code == "pcmk-action-planned" and "no quorum" in clue.fields.get("reason", "")
+    reason = clue.fields.get("reason", "")
+    return clue.code == "pcmk-action-planned" and ("no quorum" in reason or "quorum freeze" in reason)
 
 
 class Resources:
