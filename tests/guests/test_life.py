@@ -25,7 +25,7 @@ from tests.safety import must_hold
 pytestmark = [pytest.mark.lab, pytest.mark.long(piece="guests"), pytest.mark.timeout(5400)]
 
 PIDS = "systemctl show -P MainPID corosync corolistener corolistener-guard"
-GUARD_KILLS = "journalctl -b -u corolistener-guard | grep -c 'processes killed: .* of corolistener.service' || true"
+GUARD_KILLS = "journalctl -b -u corolistener-guard | grep -c 'killed: [1-9][0-9]* of corolistener.service' || true"
 """Prints how often the guard has killed the daemon since the boot."""
 RUNNING_VERSION = """python3 -c 'from coroctl.client import Client; print(Client().snapshot(60)["program"])'"""
 BOOT = "cat /proc/sys/kernel/random/boot_id"
