@@ -248,7 +248,11 @@ class Cmap(Connection[Notification]):
         self._call("cmap_dec", c_string("cmap_dec", key), subject=key)
 
     def iter(self, prefix: str = "") -> Iterator[Item]:
-        """Yield the keys that begin with ``prefix``, in order; one call into corosync per key (cmap_iter_init(3))."""
+        """Yield the keys that begin with ``prefix``, in order; one call into corosync per key (cmap_iter_init(3)).
+
+        Avoid prefixes with keys that a reload deletes, such as ``totem.``, ``nodelist.`` and the empty one: corosync
+        3.1 can crash if it reloads twice while the iteration is at such a key. Use ``get`` for those.
+        """
         iterator = ctypes.c_uint64()
         self._call("cmap_iter_init", c_string("cmap_iter_init", prefix), ctypes.byref(iterator), subject=prefix)
         try:
@@ -269,7 +273,8 @@ class Cmap(Connection[Notification]):
     def read(self, prefix: str = "") -> dict[str, Value]:
         """Return all keys that begin with ``prefix``, with their values: two calls into corosync per key.
 
-        The values are not from a single moment; a key that is deleted in the meantime may be left out.
+        The values are not from a single moment; a key that is deleted in the meantime may be left out. The
+        warning about reloads under ``iter`` applies here, too.
         """
         values: dict[str, Value] = {}
         for item in self.iter(prefix):

@@ -81,6 +81,9 @@ class VmAdapters:
 
     def output(self, argv: Sequence[str], _timeout_s: float, *, good_codes: tuple[int, ...] = (0,)) -> str:
         asked = " ".join(argv)
+        if tuple(argv[1:]) == tools.PREFIXES:  # All keys were recorded.
+            lines = self.output(argv[:1], _timeout_s).splitlines(keepends=True)
+            return "".join(line for line in lines if line.startswith(tools.PREFIXES))
         # Of the statistics only the links' part was recorded.
         answers = ((text, int(code)) for words, text, code in self.said if words in (asked, f"{asked} stats.knet.node"))
         text, code = next(answers, ("", 1))

@@ -19,7 +19,7 @@ from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 from pycorosync.cmap import Cmap, Map, TrackType, Value
 from pycorosync.corotypes import Track
-from pycorosync.errors import CorosyncBusy, CorosyncError, CorosyncLost, PycorosyncError
+from pycorosync.errors import CorosyncBusy, CorosyncError, CorosyncLost, NoSuchKey, PycorosyncError
 from pycorosync.quorum import Quorum, QuorumNotification
 from pycorosync.votequorum import Votequorum
 
@@ -207,7 +207,10 @@ class _Session:
         return self.unread or any(note.key != _RELOADING or note.new == 0 for note in notes)
 
     def _reloaded(self) -> Reloaded:
-        version = self._cmap.read(_VERSION).get(_VERSION, 0)
+        try:
+            version = self._cmap.get(_VERSION)  # A reload can delete this key, so it is not listed (see `Cmap.iter`).
+        except NoSuchKey:
+            version = 0
         ours = {**self._cmap.read("corolistener."), **self._cmap.read("ihttpd.")}
         return Reloaded(version if isinstance(version, int) else 0, {key: _text(value) for key, value in ours.items()})
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import select
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Self
 
@@ -16,7 +16,10 @@ from coroctl.model import Quorum as Vote
 from coroctl.sources.corosync.keys import (
     CONFIGURED,
     MEMBERS,
+    NODE_SETTINGS,
     PAUSES,
+    RELOADS,
+    SETTINGS,
     TOTEM_COUNTERS,
     TOTEM_TIMEOUT,
     links,
@@ -41,7 +44,6 @@ if TYPE_CHECKING:
 
 _KNET = "stats.knet.node"
 _RELOADING = "config.reload_in_progress"
-_SETTINGS = ("totem.", "quorum.", "config.")
 _WATCHED = (CONFIGURED, MEMBERS, "totem.config_version", _RELOADING, "config.reload_status")
 _ANY_CHANGE = TrackType.ADD | TrackType.DELETE | TrackType.MODIFY | TrackType.PREFIX
 
@@ -52,8 +54,8 @@ RING_ID_S = 0.5
 def ask_list() -> Snapshot:
     """Return only what the node list needs. Raises the CorosyncError of the call that failed, or LibraryMissing."""
     with Cmap.initialize_map(Map.ICMAP) as cmap:
-        cluster_name = text(cmap.read("totem.cluster_name").get("totem.cluster_name"))
-        configured = cmap.read(CONFIGURED)
+        cluster_name = text(_read_by_name(cmap, ["totem.cluster_name"]).get("totem.cluster_name"))
+        configured = _read_nodelist(cmap)
         members = cmap.read(MEMBERS)
     with Quorum.initialize() as quorum:
         quorate = quorum.getquorate()
@@ -115,8 +117,8 @@ class Session:
 
     def read(self) -> Snapshot:
         """Return a snapshot without the links, which need separate calls for each link."""
-        keys = {key: value for prefix in _SETTINGS for key, value in self._cmap.read(prefix).items()}
-        configured = self._cmap.read(CONFIGURED)
+        keys = _read_by_name(self._cmap, SETTINGS) | self._cmap.read(RELOADS)
+        configured = _read_nodelist(self._cmap)
         transport = text(keys.get("totem.transport")) or "knet"
         local = self._local(configured)
         info = self._info(local)
@@ -184,7 +186,7 @@ class Session:
         if self._cfg is not None:
             return NodeId(self._cfg.local_get())
         key = "nodelist.local_node_pos"
-        own = numbered(configured, CONFIGURED).get(whole(self._cmap.read(key).get(key), -1) or 0, {})
+        own = numbered(configured, CONFIGURED).get(whole(_read_by_name(self._cmap, [key]).get(key), -1) or 0, {})
         nodeid = whole(own.get("nodeid"))
         return NodeId(nodeid) if nodeid else None
 
@@ -237,6 +239,27 @@ class Session:
             return whole(self._stats.get(key))
         except NoSuchKey:
             return None
+
+
+def _read_by_name(cmap: Cmap, keys: Iterable[str]) -> dict[str, Value]:
+    """Return those of the keys that exist. Unlike `Cmap.read`, this is safe during reloads, as keys.py explains."""
+    values = {}
+    for key in keys:
+        try:
+            values[key] = cmap.get(key)
+        except NoSuchKey:
+            continue
+    return values
+
+
+def _read_nodelist(cmap: Cmap) -> dict[str, Value]:
+    """Return the keys of the configured nodes, which corosync numbers from 0 without a gap."""
+    values: dict[str, Value] = {}
+    position = 0
+    while node := _read_by_name(cmap, (f"{CONFIGURED}{position}.{name}" for name in NODE_SETTINGS)):
+        values |= node
+        position += 1
+    return values
 
 
 def _is_news(note: Notification) -> bool:

@@ -12,7 +12,10 @@ from typing import TYPE_CHECKING
 
 from coroctl.model import Availability, Link, MissingData, NodeId, NodeStatus, Quorum, Snapshot, Source, Token
 from coroctl.sources.corosync.keys import (
+    CONFIGURED,
     MEMBERS,
+    RELOADS,
+    SETTINGS,
     TOTEM_COUNTERS,
     TOTEM_TIMEOUT,
     links,
@@ -35,6 +38,8 @@ if TYPE_CHECKING:
 
 SOCKETS = ("cmap", "cfg", "quorum")
 """The tools connect to these, and do not check who answers. They use votequorum only if corosync provides it."""
+PREFIXES = (RELOADS, CONFIGURED, "runtime.", *SETTINGS)
+"""What corosync-cmapctl is asked to list, here and in node.sh. Listing all keys can crash corosync (see keys.py)."""
 _TOTEM_2 = "runtime.totem.pg.mrp.srp."
 """Below this prefix corosync 2.4 has the members and what corosync 3 has below ``stats.srp.``."""
 _MEMBERS_2 = f"{_TOTEM_2}members."
@@ -48,7 +53,7 @@ _ANY_ANSWER = (0, 1, 2)
 def ask(timeout_s: float) -> Snapshot:
     """Return a snapshot from the tools' output. Raises CorosyncLost if corosync is not running, else ProgramFailed."""
     deadline = time.monotonic() + timeout_s
-    keys = read_cmap(_run(deadline, "corosync-cmapctl"))
+    keys = read_cmap(_run(deadline, "corosync-cmapctl", *PREFIXES))
     listing = _run(deadline, "corosync-quorumtool", "-s", good_codes=_ANY_ANSWER)
     found = read(keys, listing, *_statistics(deadline))
     return found._replace(qdevice=found.qdevice and polled(found.qdevice))

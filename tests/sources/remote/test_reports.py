@@ -11,9 +11,10 @@ import pytest
 
 from coroctl.analysis.alarms import all_alarms
 from coroctl.model import Availability, NodeStatus
+from coroctl.sources.corosync import tools
 from coroctl.sources.remote.answer import Answer
 from coroctl.sources.remote.reports import BYTES_MAX, Reports
-from coroctl.sources.remote.transport.connection import BadAnswer
+from coroctl.sources.remote.transport.connection import BadAnswer, script
 from coroctl.sources.remote.views import combined
 from coroctl.sources.snapshot_json import to_json
 from tests.sources.remote.fake_ssh import availability, until
@@ -112,3 +113,8 @@ def test_a_damaged_report_is_a_bad_answer_or_a_printable_snapshot():
         assert "\\u001b" not in json.dumps(to_json(snapshot))
         assert all(alarm.text.isprintable() for alarm in all_alarms(snapshot, 0))
     assert outcomes == {"refused", "read"}
+
+
+def test_the_script_lists_the_same_keys_as_the_local_tools():
+    [words] = re.findall(r"keys=\$\(\$sudo corosync-cmapctl (.*?) 2>&1", script().decode(), re.DOTALL)
+    assert tuple(words.replace("\\\n", "").split()) == tools.PREFIXES

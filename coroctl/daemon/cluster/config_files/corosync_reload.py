@@ -16,7 +16,7 @@ from coroctl.daemon.programs.child import Program, run_blocking
 from coroctl.errors import CoroctlError
 from pycorosync.cfg import Cfg
 from pycorosync.cmap import Cmap, Map
-from pycorosync.errors import CorosyncBusy, PycorosyncError
+from pycorosync.errors import CorosyncBusy, NoSuchKey, PycorosyncError
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -107,6 +107,9 @@ def _reload_once(version: int) -> None:
     with Cfg.initialize() as cfg:
         cfg.reload_config()
     with Cmap.initialize_map(Map.ICMAP) as cmap:
-        found = cmap.read(_VERSION).get(_VERSION, 0)
+        try:
+            found = cmap.get(_VERSION)
+        except NoSuchKey:
+            found = 0
     if found != version:
         raise NotReloaded(f"it has config_version {found!r}, and not {version}")

@@ -63,7 +63,10 @@ report_corosync() {
     section quorum
     $sudo corosync-quorumtool -s -i 2>&1 | grep -v '^Date:'
     section keys
-    if ! keys=$($sudo corosync-cmapctl 2>&1); then
+    # A list of all keys includes some that a reload deletes, and can then crash corosync.
+    if ! keys=$($sudo corosync-cmapctl config. nodelist.node. runtime. quorum.auto_tie_breaker_node \
+        quorum.device.model quorum.device.net.algorithm quorum.device.net.host quorum.device.net.port \
+        quorum.provider totem.cluster_name totem.transport 2>&1); then
         section failure
         printf '%s\n' "$keys"
         section errors
