@@ -106,16 +106,9 @@ class VmView(NamedTuple):
         if (move := self.last_move) is None:
             return ""
         ends = [f"{word} {name(node)}" for word, node in (("from", move.source), ("to", move.target)) if node]
-        has_started = self.seen_on == self.node and self.seen in ("running", "paused") and not self.failed_on
-        return f"{' '.join(ends)}: {shown_reason(move.why, has_started=has_started)}"
-
-
-def shown_reason(why: str, *, has_started: bool) -> str:
-    """Word the reason of a move. RECOVERY is stored with the grant, before anybody knows whether the start succeeds.
-
-    Without evidence of a start, the words must suit both a VM that is still starting and one that has stopped since.
-    """
-    return "for recovery" if why == RECOVERY and not has_started else worded(why)
+        # RECOVERY is stored before the start, and the VM's present state does not tell whether that succeeded.
+        reason = "recovery" if move.why == RECOVERY else worded(move.why)
+        return f"{' '.join(ends)}: {reason}"
 
 
 def stopped_vms(managed: int, should_run: int | None, stopped_with_all: int) -> str:

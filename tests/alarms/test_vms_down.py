@@ -188,16 +188,23 @@ def test_the_state_tells_why_a_vm_is_off(vm, shown):
     assert row_of(vm).shown_state == shown
 
 
-def test_only_a_vm_that_has_started_is_recovered():
-    assert row_of(UP).described_move(str) == "to 2: recovered"
-    for vm in (FAILED._replace(node=TWO), FAILED._replace(node=TWO, seen=Seen.PAUSED), UP._replace(seen_on=THREE)):
-        assert row_of(vm).described_move(str) == "to 2: for recovery"
+@pytest.mark.parametrize(
+    "vm",
+    [
+        UP,
+        STOPPED,
+        OFF,
+        FAILED._replace(node=TWO),
+        FAILED._replace(node=TWO, seen=Seen.PAUSED),
+        UP._replace(seen_on=THREE),
+    ],
+)
+def test_the_last_move_claims_no_success_and_does_not_change_with_the_state(vm):
+    assert row_of(vm).described_move(str) == "to 2: recovery"
+
+
+def test_the_last_move_of_a_stopped_vm_is_no_recovery():
     assert row_of(STOPPED, KEPT_OFF).described_move(str) == "to 2: defined there while stopped"
-
-
-@pytest.mark.parametrize("vm", [STOPPED, OFF])
-def test_the_last_move_of_a_vm_that_has_stopped_since_promises_no_start(vm):
-    assert row_of(vm).described_move(str) == "to 2: for recovery"
 
 
 def test_a_vm_that_was_adopted_again_on_another_node_has_no_last_move():

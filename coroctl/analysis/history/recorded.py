@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.incidents.reading.names import node_ids
 from coroctl.analysis.history.incidents.states import states_between
-from coroctl.analysis.vms import shown_reason
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.changes import ChangeKind
@@ -132,9 +131,10 @@ def _machine(event: Clue) -> str:
 
 
 def _with_outcome(grant: Clue, *, has_started: bool) -> Clue:
-    if grant.fields.get("text") != RECOVERY:
+    """Reword a grant whose start is not confirmed. RECOVERY is recorded before anybody knows whether that succeeds."""
+    if has_started or grant.fields.get("text") != RECOVERY:
         return grant
-    return grant._replace(fields={**grant.fields, "text": shown_reason(RECOVERY, has_started=has_started)})
+    return grant._replace(fields={**grant.fields, "text": "for recovery"})
 
 
 def _is_expected(event: Clue, recorded: Recorded, analysis: Analysis) -> bool:

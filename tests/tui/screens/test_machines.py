@@ -113,7 +113,7 @@ def test_what_is_said_of_each() -> None:
         "wiki": "· waiting",
     }
     assert told["web"][1] == "n1 > n2"
-    assert told["db"][-1].endswith("to n2: recovered")
+    assert told["db"][-1].endswith("to n2: recovery")
     assert told["queue"][-1].endswith("from n3: fenced by its agent in 3.1 s")
     assert told["wiki"][-1] == "failed on n1, n2"
 
