@@ -113,7 +113,7 @@ async def _report(situation: Situation) -> int:
     for _ in range(ELECTION_S + situation.after.cluster.listener.service_start_s):
         status = probes.status_of(Client())
         if status is not None and status["mastership"]["master"] == situation.ready.node:
-            print(f"{name} serves alone. Wipe the lost nodes, and add new ones: see coroctl help runbooks")
+            print(f"{name} serves alone. Keep the lost nodes off; to add nodes, see coroctl help runbooks")
             return change.EXIT_OK
         await asyncio.sleep(1)
     print(f"coroctl: {name} is the only node now, but does not serve yet: see coroctl status", file=sys.stderr)

@@ -36,7 +36,11 @@ def configure(parser: argparse.ArgumentParser) -> None:
     add.add_argument("--nodeid", type=int, metavar="N", help="its node ID; default: an ID that no node has had")
     kind = add.add_mutually_exclusive_group()
     kind.add_argument(
-        "--prio", type=change.prio, metavar="N", default=1, help="its priority, 0 for never master; default 1"
+        "--prio",
+        type=change.prio,
+        metavar="N",
+        default=1,
+        help="its priority, 0 for never master; default 1. With the highest, it takes over when it starts",
     )
     kind.add_argument(
         "--witness", action="store_true", help="add a node that only votes, but is trusted like any other"

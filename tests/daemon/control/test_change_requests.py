@@ -356,6 +356,12 @@ async def missed(cluster: Nodes, node: NodeId) -> None:
         await asyncio.sleep(0)
 
 
+@pytest.mark.parametrize(("prio", "later"), [(5, ""), (500, " until node4 starts and takes over")])
+async def test_the_address_stays_only_until_a_new_node_with_the_highest_priority_starts(tmp_path, prio, later):
+    async with simulated(tmp_path) as cluster:
+        assert effects(await looked(cluster, TWO, four(prio)))["address"] == f"stays on node1{later}"
+
+
 async def test_a_node_is_added_and_removed_as_foretold(tmp_path: Path) -> None:
     async with simulated(tmp_path) as cluster:
         preflight = await looked(cluster, TWO, four())

@@ -230,6 +230,8 @@ def _address(subject: Subject) -> str:
         master = master_of(subject.ctx)
         ips = _other_ips(subject) if subject.plan.verb is ChangeKind.RESTORE else ""
         changed = ips and f"; the restored file has {ips}"
+        if subject.plan.verb is ChangeKind.NODE_ADD and subject.plan.after.preferred() == subject.node:
+            changed = f" until {subject.name} starts and takes over"
         return f"stays on {subject.label(master)}{changed}" if master is not None else "stays unassigned"
     if gains is None:
         assert loses is not None
