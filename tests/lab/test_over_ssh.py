@@ -182,6 +182,7 @@ def test_a_log_and_a_failover_over_a_slow_line(line: Line) -> None:
     terminal.press(line.command, "Enter")
     terminal.until(OVERVIEW, "Help")
     go(terminal, "Source ", "o")
+    terminal.until("journal of all nodes")  # Until corolistener has answered, only this node's logs are offered.
     go(terminal, "Node and source", "Tab", "Enter")
     terminal.press("Up", "Enter")
     terminal.until("Source coro", "following")
