@@ -462,7 +462,7 @@ complete -c coroctl -n '_shtab_coroctl_using node' -l timeout -x -d 'wait at mos
 complete -c coroctl -n '_shtab_coroctl_using node; and test $_shtab_coroctl_npos -eq 0' -a add -d 'add a node to corosync.conf on all nodes'
 complete -c coroctl -n '_shtab_coroctl_using node add' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using node add' -l nodeid -x -d 'its node ID; default: an ID that no node has had'
-complete -c coroctl -n '_shtab_coroctl_using node add' -l prio -x -d 'its priority, 0 for never master; default 1. With the highest, it takes over when it starts'
+complete -c coroctl -n '_shtab_coroctl_using node add' -l prio -x -d 'its priority, 0 for never master; default 1. With the highest, it takes over once it runs'
 complete -c coroctl -n '_shtab_coroctl_using node add' -l witness -d 'add a node that only votes, but is trusted like any other'
 complete -c coroctl -n '_shtab_coroctl_using node add' -l yes -d 'do not ask for confirmation'
 complete -c coroctl -n '_shtab_coroctl_using node add' -l force -x -d 'override this failed check (not a safety check); repeatable'

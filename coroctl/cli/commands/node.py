@@ -40,7 +40,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=change.prio,
         metavar="N",
         default=1,
-        help="its priority, 0 for never master; default 1. With the highest, it takes over when it starts",
+        help="its priority, 0 for never master; default 1. With the highest, it takes over once it runs",
     )
     kind.add_argument(
         "--witness", action="store_true", help="add a node that only votes, but is trusted like any other"

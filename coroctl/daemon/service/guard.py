@@ -123,7 +123,7 @@ def watch(folder: str, daemon: str = DAEMON) -> int:
     # The disk may hang when the lease ends, so nothing may be left to import then.
     for module in ("encodings.ascii", "select", "struct"):
         __import__(module)
-    _run(("true",), time.monotonic() + 1)  # What this imports on first use depends on Python's version.
+    _run(("true",), time.monotonic() + 1)  # A trial run: what it imports on first use depends on Python's version.
     realtime = Realtime(GUARD_PRIORITY)
     if refused := realtime.start():
         print(f"guard: the host refuses {refused}", file=sys.stderr, flush=True)

@@ -18,7 +18,6 @@ from coroctl.sources.corosync.keys import (
     MEMBERS,
     NODE_SETTINGS,
     PAUSES,
-    RELOADS,
     SETTINGS,
     TOTEM_COUNTERS,
     TOTEM_TIMEOUT,
@@ -117,7 +116,7 @@ class Session:
 
     def read(self) -> Snapshot:
         """Return a snapshot without the links, which need separate calls for each link."""
-        keys = _read_by_name(self._cmap, SETTINGS) | self._cmap.read(RELOADS)
+        keys = _read_by_name(self._cmap, SETTINGS)
         configured = _read_nodelist(self._cmap)
         transport = text(keys.get("totem.transport")) or "knet"
         local = self._local(configured)

@@ -1,6 +1,6 @@
 """Convert corosync's keys to the model's values, whether they come from the libraries or from corosync-cmapctl.
 
-Keys that a reload can delete are read by name, and never listed by a prefix. corosync's listing holds a reference to
+Keys that a reload can delete are read by name, as far as corosync's tools allow. A listing holds a reference to
 its current key, which libqb drops with each deletion. After two reloads in a row, as when several nodes ask for one,
 it continues from freed memory, and corosync can crash. Even the reload of an unchanged file deletes keys that corosync
 has added itself: ``nodelist.local_node_pos``, and ``totem.interface.N.bindnetaddr`` the first time.
@@ -16,8 +16,9 @@ from coroctl.model import Link, Node, NodeId, NodeStatus, Pause, Qdevice, Quorum
 Value = int | float | str | bytes
 CONFIGURED = "nodelist.node."
 MEMBERS = "runtime.members."
-RELOADS = "config."
 SETTINGS = (
+    "config.reload_error_message",
+    "config.reload_status",
     "quorum.auto_tie_breaker_node",
     "quorum.device.model",
     "quorum.device.net.algorithm",
@@ -27,7 +28,7 @@ SETTINGS = (
     "totem.cluster_name",
     "totem.transport",
 )
-"""All keys of ``quorum`` and ``totem`` that are read. node.sh has the same list."""
+"""All keys of ``config``, ``quorum`` and ``totem`` that are read. node.sh has the same list."""
 NODE_SETTINGS = ("nodeid", "name", "prio", "witness", "quorum_votes", *(f"ring{link}_addr" for link in range(8)))
 """All keys of a node in the nodelist that are read."""
 PAUSES = "stats.schedmiss."

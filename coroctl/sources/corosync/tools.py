@@ -14,7 +14,6 @@ from coroctl.model import Availability, Link, MissingData, NodeId, NodeStatus, Q
 from coroctl.sources.corosync.keys import (
     CONFIGURED,
     MEMBERS,
-    RELOADS,
     SETTINGS,
     TOTEM_COUNTERS,
     TOTEM_TIMEOUT,
@@ -38,7 +37,7 @@ if TYPE_CHECKING:
 
 SOCKETS = ("cmap", "cfg", "quorum")
 """The tools connect to these, and do not check who answers. They use votequorum only if corosync provides it."""
-PREFIXES = (RELOADS, CONFIGURED, "runtime.", *SETTINGS)
+PREFIXES = (CONFIGURED, "runtime.", *SETTINGS)
 """What corosync-cmapctl is asked to list, here and in node.sh. Listing all keys can crash corosync (see keys.py)."""
 _TOTEM_2 = "runtime.totem.pg.mrp.srp."
 """Below this prefix corosync 2.4 has the members and what corosync 3 has below ``stats.srp.``."""

@@ -11,8 +11,8 @@ from coroctl.sources.corosync import api, tools
 from pycorosync.cmap import Cmap, TrackType
 from tests.on_node import corosync_control as control
 
-RELOADED_SECTIONS = ("logging.", "nodelist.", "nozzle.", "quorum.", "totem.", "uidgid.")
-"""A reload deletes every key of these that the file does not have."""
+RELOADED_SECTIONS = ("config.", "logging.", "nodelist.", "nozzle.", "quorum.", "totem.", "uidgid.")
+"""A reload deletes keys of these, above all those that the file does not have."""
 
 
 @pytest.mark.parametrize("ask", [api.ask, api.ask_list])

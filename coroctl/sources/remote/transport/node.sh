@@ -64,9 +64,9 @@ report_corosync() {
     $sudo corosync-quorumtool -s -i 2>&1 | grep -v '^Date:'
     section keys
     # A list of all keys includes some that a reload deletes, and can then crash corosync.
-    if ! keys=$($sudo corosync-cmapctl config. nodelist.node. runtime. quorum.auto_tie_breaker_node \
-        quorum.device.model quorum.device.net.algorithm quorum.device.net.host quorum.device.net.port \
-        quorum.provider totem.cluster_name totem.transport 2>&1); then
+    if ! keys=$($sudo corosync-cmapctl nodelist.node. runtime. config.reload_error_message config.reload_status \
+        quorum.auto_tie_breaker_node quorum.device.model quorum.device.net.algorithm quorum.device.net.host \
+        quorum.device.net.port quorum.provider totem.cluster_name totem.transport 2>&1); then
         section failure
         printf '%s\n' "$keys"
         section errors
