@@ -32,6 +32,7 @@ DIRECTED = {
     "leftover_is_destroyed": "migration-source-dies-after-the-copy",
     "copying_is_aborted": "migration-suspended",
     "definition_follows": "machines-edited-and-moved",
+    "reported_before_moved": "machines-edited-in-a-second-move",
     "left_is_not_started": "machines-migrated-to-a-stopped-daemon",
     "stray_is_paused": "machines-migrated-and-cut-off",
     "adoption_asks_other_nodes": "machines-adopted-paused-beside-a-silent-host",

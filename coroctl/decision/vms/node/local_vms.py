@@ -246,7 +246,18 @@ def may_stop_for_move(ctx: VmStepContext, vm: ManagedVm) -> bool:
     # The row does not have the request's position, which is at most the newest one.
     is_acknowledged = ctx.replica.acknowledged >= ctx.inventory.position
     # M7 (b): the move would lose a definition that the inventory lacks.
-    return is_acknowledged and not definitions.differs(ctx, vm)
+    return is_acknowledged and not definitions.differs(ctx, vm) and not awaits_first_report(ctx, vm)
+
+
+def awaits_first_report(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """M7 (b): return True if the inventory does not show yet that this node has the VM's newest definition.
+
+    An edit during a shutdown could then be lost, because no report is sent while a command is under way. A leftover is
+    never reported, and has nothing to lose.
+    """
+    if vm.seen_on == ctx.instance.node or live_migration.is_leftover(ctx, vm, domain_of(ctx, vm)):
+        return False
+    return ctx.instance.mutation_flags.reported_before_moved
 
 
 def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> None:
