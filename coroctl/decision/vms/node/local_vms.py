@@ -252,8 +252,7 @@ def may_stop_for_move(ctx: VmStepContext, vm: ManagedVm) -> bool:
 def awaits_first_report(ctx: VmStepContext, vm: ManagedVm) -> bool:
     """M7 (b): return True if the inventory does not show yet that this node has the VM's newest definition.
 
-    An edit during a shutdown could then be lost, because no report is sent while a command is under way. A leftover is
-    never reported, and has nothing to lose.
+    An edit during a shutdown could then be lost. A leftover is never reported, and has nothing to lose.
     """
     if vm.seen_on == ctx.instance.node or live_migration.is_leftover(ctx, vm, domain_of(ctx, vm)):
         return False

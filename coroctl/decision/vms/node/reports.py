@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.decision.lease_types import NOBODY
+from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.node import definitions, dormant, foreign_vms, identity, live_migration, strays, undefined_vms
 from coroctl.decision.vms.node.identity import domain_of
 from coroctl.decision.vms.node.local_vms import has_stopped, needs_definition, owned
@@ -50,7 +52,8 @@ def list_deletions(ctx: VmStepContext) -> list[Report]:
 def can_wait(ctx: VmStepContext, report: Report) -> bool:
     vm = ctx.inventory.vms[report.name]
     # A master with an earlier release never takes this report (M10 b), which must not crowd out the others.
-    only_asks_for_protection = report == Report(vm.name, vm.grant, Seen.RUNNING) and vm.seen is Seen.RUNNING
+    is_known_to_run = (vm.seen, vm.seen_on) == (Seen.RUNNING, vm.node)
+    only_asks_for_protection = report == Report(vm.name, vm.grant, Seen.RUNNING) and is_known_to_run
     return only_asks_for_protection or (report.redefined and not report.given_up)
 
 
@@ -61,6 +64,8 @@ def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
         # A live migration has taken the definition along, and the guest is silent until it is granted.
         redefined = released.seen is not Seen.LEFT and definitions.differs(ctx, vm)
         return Report(vm.name, vm.grant, released.seen, given_up=True, why=released.why, redefined=redefined)
+    if _shuts_down_unreported(ctx, vm):
+        return Report(vm.name, vm.grant, Seen.RUNNING)  # M7 (b): without it, an edit during the shutdown is lost.
     domain = domain_of(ctx, vm)
     if vm.name in ctx.local.commands or live_migration.is_leftover(ctx, vm, domain):
         return None
@@ -77,6 +82,14 @@ def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
     if vm.is_stopping and seen is Seen.OFF:
         return None  # M10 (a): that report would end the request, although a start may be under way
     return change_of(ctx, vm, seen)
+
+
+def _shuts_down_unreported(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if the stop for a move was sent during a start, which has ended since, before the first report."""
+    _, command = ctx.local.commands.get(vm.name, (0, None))
+    if command is not VmCommand.STOP or vm.to == NOBODY or vm.seen_on == ctx.instance.node:
+        return False
+    return seen_of(ctx, vm) is Seen.RUNNING and ctx.instance.mutation_flags.reported_before_moved
 
 
 def _is_new_here(ctx: VmStepContext, vm: ManagedVm) -> bool:
