@@ -207,12 +207,9 @@ class _Session:
         return self.unread or any(note.key != _RELOADING or note.new == 0 for note in notes)
 
     def _reloaded(self) -> Reloaded:
-        try:
-            version = self._cmap.get(_VERSION)  # A reload can delete this key, so it is not listed (see `Cmap.iter`).
-        except NoSuchKey:
-            version = 0
+        version = read_config_version(self._cmap)
         ours = {**self._cmap.read("corolistener."), **self._cmap.read("ihttpd.")}
-        return Reloaded(version if isinstance(version, int) else 0, {key: _text(value) for key, value in ours.items()})
+        return Reloaded(version, {key: _text(value) for key, value in ours.items()})
 
     def _view(self, event: QuorumNotification) -> View:
         return View(
@@ -235,6 +232,15 @@ class _Session:
         except CorosyncError:
             return view
         return view._replace(present=info.total_votes, needed=info.quorum, expected=info.node_expected_votes)
+
+
+def read_config_version(cmap: Cmap) -> int:
+    """Return the config_version that corosync has loaded; 0 if its file has none."""
+    try:
+        version = cmap.get(_VERSION)  # A reload can delete this key, so it must not be listed (see `Cmap.iter`).
+    except NoSuchKey:
+        return 0
+    return version if isinstance(version, int) else 0
 
 
 def _counters(stats: Cmap, links: Iterable[Wire], name: str) -> Iterator[tuple[Wire, int]]:

@@ -53,7 +53,7 @@ RING_ID_S = 0.5
 def ask_list() -> Snapshot:
     """Return only what the node list needs. Raises the CorosyncError of the call that failed, or LibraryMissing."""
     with Cmap.initialize_map(Map.ICMAP) as cmap:
-        cluster_name = text(_read_by_name(cmap, ["totem.cluster_name"]).get("totem.cluster_name"))
+        cluster_name = text(_read_key(cmap, "totem.cluster_name"))
         configured = _read_nodelist(cmap)
         members = cmap.read(MEMBERS)
     with Quorum.initialize() as quorum:
@@ -116,7 +116,7 @@ class Session:
 
     def read(self) -> Snapshot:
         """Return a snapshot without the links, which need separate calls for each link."""
-        keys = _read_by_name(self._cmap, SETTINGS)
+        keys = _read_keys(self._cmap, SETTINGS)
         configured = _read_nodelist(self._cmap)
         transport = text(keys.get("totem.transport")) or "knet"
         local = self._local(configured)
@@ -184,8 +184,8 @@ class Session:
     def _local(self, configured: Mapping[str, Value]) -> NodeId | None:
         if self._cfg is not None:
             return NodeId(self._cfg.local_get())
-        key = "nodelist.local_node_pos"
-        own = numbered(configured, CONFIGURED).get(whole(_read_by_name(self._cmap, [key]).get(key), -1) or 0, {})
+        position = whole(_read_key(self._cmap, "nodelist.local_node_pos"), -1)
+        own = numbered(configured, CONFIGURED).get(position or 0, {})
         nodeid = whole(own.get("nodeid"))
         return NodeId(nodeid) if nodeid else None
 
@@ -234,28 +234,27 @@ class Session:
         return Token(whole(self._cmap.get(TOTEM_TIMEOUT)), rotation_ms, losses, retransmits)
 
     def _counter(self, key: str) -> int | None:
-        try:
-            return whole(self._stats.get(key))
-        except NoSuchKey:
-            return None
+        return whole(_read_key(self._stats, key))
 
 
-def _read_by_name(cmap: Cmap, keys: Iterable[str]) -> dict[str, Value]:
-    """Return those of the keys that exist. Unlike `Cmap.read`, this is safe during reloads, as keys.py explains."""
-    values = {}
-    for key in keys:
-        try:
-            values[key] = cmap.get(key)
-        except NoSuchKey:
-            continue
-    return values
+def _read_key(cmap: Cmap, key: str) -> Value | None:
+    """Return a key's value; None if it does not exist. Unlike `Cmap.read`, this is safe during reloads (keys.py)."""
+    try:
+        return cmap.get(key)
+    except NoSuchKey:
+        return None
+
+
+def _read_keys(cmap: Cmap, keys: Iterable[str]) -> dict[str, Value]:
+    """Return those of the keys that exist, with their values."""
+    return {key: value for key in keys if (value := _read_key(cmap, key)) is not None}
 
 
 def _read_nodelist(cmap: Cmap) -> dict[str, Value]:
     """Return the keys of the configured nodes, which corosync numbers from 0 without a gap."""
     values: dict[str, Value] = {}
     position = 0
-    while node := _read_by_name(cmap, (f"{CONFIGURED}{position}.{name}" for name in NODE_SETTINGS)):
+    while node := _read_keys(cmap, (f"{CONFIGURED}{position}.{name}" for name in NODE_SETTINGS)):
         values |= node
         position += 1
     return values

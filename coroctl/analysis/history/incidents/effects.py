@@ -299,14 +299,14 @@ class Effects:
             former = formers.get((name, fact.at), former)
             places[name] = (former, fact.node)
             is_recovery = fact.kind == "recovered" and id(fact.clues[0]) not in repeated
-            moved = is_recovery or (fact.kind == "resource-started" and former != fact.node)
-            case = self._moved_by(fact, self._facts.host(fact.fields.get("from", former))) if moved else None
-            has_moved = case is not None
+            is_on_new_node = is_recovery or (fact.kind == "resource-started" and former != fact.node)
+            case = self._moved_by(fact, self._facts.host(fact.fields.get("from", former))) if is_on_new_node else None
+            is_takeover = case is not None
             if case is None and id(fact) in waits:
                 case = self._find_quorum_loss(waits[id(fact)], fact.at)
             if case is not None:
                 kind = "vm-restarted" if fact.recorded or name.startswith(("vm:", "ct:")) else "resource-restarted"
-                fields = {"name": name, "title": titles.get(name, ""), "has_moved": has_moved}
+                fields = {"name": name, "title": titles.get(name, ""), "is_takeover": is_takeover}
                 case.effects.append(fact._replace(kind=kind, fields=fields))
                 case.end = max(case.end, fact.at)
 

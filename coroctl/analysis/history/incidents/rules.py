@@ -153,7 +153,7 @@ def _incident(evidence: Evidence, case: Case) -> Incident:
     known = [one.number("seconds") for one in gaps if one.fields.get("seconds") is not None]
     successors = [one.node for one in served if one.kind == "took-over"]
     # A resource that has only waited for quorum was not taken over from a failed node.
-    targets = {effect.node for effect in effects if effect.fields.get("has_moved")}
+    targets = {effect.node for effect in effects if effect.fields.get("is_takeover")}
     successors += [step.node for step in restarts if step.node in targets and not step.clues[0].recorded]
     still = tuple(_open(case, steps)) if case.end == inf else ()
     return Incident(

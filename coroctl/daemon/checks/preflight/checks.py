@@ -247,12 +247,17 @@ def _eligible(subject: Subject) -> Iterator[Check]:
         yield Check("eligible", _grave(subject), f"{name}: {reasons.sentence(reason.value)}{first}")
 
 
+def adds_future_master(subject: Subject) -> bool:
+    """Whether the change adds a node that becomes master once it runs."""
+    return subject.plan.verb is ChangeKind.NODE_ADD and subject.plan.after.preferred() == subject.node
+
+
 def _newcomer(subject: Subject) -> Iterator[Check]:
     """Warn if the new node would become master once it runs, or could inherit another host's fence device."""
     if subject.plan.after.fencing is Fencing.AGENT and not _is_witness(subject):
         text = f"fence.conf must give the device of the new {subject.name}: a former host's would report it as off"
         yield Check("fencing", Verdict.WARN, text)
-    if subject.plan.after.preferred() == subject.node:
+    if adds_future_master(subject):
         text = f"{subject.name} has the highest priority: it becomes master when it starts (see --prio)"
         yield Check("master", Verdict.WARN, text)
     else:

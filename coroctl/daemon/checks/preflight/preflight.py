@@ -220,6 +220,19 @@ def _raised(subject: Subject) -> str:
     return f", then {subject.label(gains)} raises its own priority to {after.largest() + 1}"
 
 
+def _describe_staying_address(subject: Subject) -> str:
+    """Say where the virtual IP stays, for a change that does not move the role at once."""
+    master = master_of(subject.ctx)
+    if master is None:
+        return "stays unassigned"
+    stays = f"stays on {subject.label(master)}"
+    if checks.adds_future_master(subject):
+        return f"{stays} until {subject.name} starts and takes over"
+    if subject.plan.verb is ChangeKind.RESTORE and (ips := _other_ips(subject)):
+        return f"{stays}; the restored file has {ips}"
+    return stays
+
+
 def _address(subject: Subject) -> str:
     loses, gains = subject.forecast.loses, subject.forecast.gains
     mastership = subject.facts.mastership
@@ -227,12 +240,7 @@ def _address(subject: Subject) -> str:
     if downtime.is_role_open(subject):
         return "unknown: it may move to another node"
     if loses is None and gains is None:
-        master = master_of(subject.ctx)
-        ips = _other_ips(subject) if subject.plan.verb is ChangeKind.RESTORE else ""
-        changed = ips and f"; the restored file has {ips}"
-        if subject.plan.verb is ChangeKind.NODE_ADD and subject.plan.after.preferred() == subject.node:
-            changed = f" until {subject.name} starts and takes over"
-        return f"stays on {subject.label(master)}{changed}" if master is not None else "stays unassigned"
+        return _describe_staying_address(subject)
     if gains is None:
         assert loses is not None
         return f"{what} leaves {subject.label(loses)}, and no node takes it over"

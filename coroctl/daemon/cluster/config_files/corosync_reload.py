@@ -13,10 +13,11 @@ from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.programs.child import Program, run_blocking
+from coroctl.daemon.system.corosync_events import read_config_version
 from coroctl.errors import CoroctlError
 from pycorosync.cfg import Cfg
 from pycorosync.cmap import Cmap, Map
-from pycorosync.errors import CorosyncBusy, NoSuchKey, PycorosyncError
+from pycorosync.errors import CorosyncBusy, PycorosyncError
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
 APPROVE_S = 5.0
 RELOAD_S = 5.0
 _RETRY_S = 0.05
-_VERSION = "totem.config_version"
 _WITHOUT_TRACES = b"\nlogging {\nblackbox: off\nto_syslog: no\nto_logfile: no\n}\n"
 """The blackbox is a file in /dev/shm whose name any user can foresee and take. Then `corosync -t` aborts.
 In the logs, its "exiting normally" would read as a stop of corosync. Lint checks the values that this overrides."""
@@ -107,9 +107,6 @@ def _reload_once(version: int) -> None:
     with Cfg.initialize() as cfg:
         cfg.reload_config()
     with Cmap.initialize_map(Map.ICMAP) as cmap:
-        try:
-            found = cmap.get(_VERSION)
-        except NoSuchKey:
-            found = 0
+        found = read_config_version(cmap)
     if found != version:
         raise NotReloaded(f"it has config_version {found!r}, and not {version}")

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 _HAS_RUN_HERE: Final = ("recovered", "machine-ended", "machine-crashed")
 _MAY_HAVE_LEFT: Final = ("machine-migrated", "machine-stopped")
-_OF_RUNNING: Final = ("Stop", "Restart", "Recover", "Move", "Migrate")
+_PLANS_FOR_ACTIVE_RESOURCE: Final = ("Stop", "Restart", "Recover", "Move", "Migrate")
 """Such a plan shows that the resource is active, so an earlier plan to stop it was not carried out."""
 
 
@@ -51,6 +51,6 @@ def find_waits_for_quorum(facts: Facts) -> dict[int, float]:
                 found[id(sign)] = waiting.pop(sign.resource)
         elif is_for_lack_of_quorum(sign):
             waiting[name_resource(sign)] = sign.at
-        elif sign.fields.get("action") in _OF_RUNNING:
+        elif sign.fields.get("action") in _PLANS_FOR_ACTIVE_RESOURCE:
             waiting.pop(name_resource(sign), None)
     return found
