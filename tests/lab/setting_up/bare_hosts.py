@@ -45,9 +45,10 @@ rm -rf /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/* /etc/apt/sources.list.d/* /va
 echo 'deb [trusted=yes] file:{REPOSITORY} ./' > /etc/apt/sources.list
 apt-get update -qq
 """
-_EMPTY = """
+_PURGED = '?installed?name("^(coroctl|corosync|pacemaker.*|keepalived|nginx.*|samba.*|postgresql-common)$")'
+_EMPTY = f"""
 export DEBIAN_FRONTEND=noninteractive
-apt-get purge -qq -y '?installed?name("^(coroctl|corosync|pacemaker.*|keepalived|nginx.*|samba.*|postgresql-common)$")'
+apt-get purge -qq -y '{_PURGED}'
 if [ -e /opt/coroctl ]; then PURGE=1 "$1/scripts/install" uninstall; fi
 rm -rf /etc/corosync /var/lib/corosync
 systemctl add-wants coroctl-lab.target multi-user.target
@@ -168,7 +169,8 @@ def bare_hosts(
 
     Ordinary hosts have ufw with only ssh open, and a client behind a router.
     """
-    repository = packages.repository((*packages.OFFERED, *extra_packages))
+    # apt downloads only the dependencies that this host lacks, but the bare hosts also lack what they have purged.
+    repository = packages.repository((*packages.OFFERED, *extra_packages, *packages.list_purged(_PURGED)))
     wanted = Wanted(name=f"t{os.getpid()}-bare", nodes=count, token_ms=1000, bare=True, lose_unsynced=True)
     hosts = BareHosts(lifecycle.up(replace(wanted, ordinary=ordinary, networks=networks), owner=this_process()))
     try:

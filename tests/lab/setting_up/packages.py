@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 import shutil
 import tempfile
 from pathlib import Path
@@ -14,6 +15,7 @@ TOP = Path(__file__).parents[3]
 OFFERED = (
     *("corosync", "python3-psutil", "python3-cryptography", "nginx", "curl", "keepalived"),
     *("postgresql", "postgresql-common", "?installed?name(^postgresql-[0-9]+$)"),
+    *("libpq5", "?installed?name(^postgresql-client-[0-9]+$)"),
 )
 """The repository has these packages, and whatever this host lacks for them."""
 _BUILD_S = 900
@@ -23,6 +25,12 @@ def repository(offered: tuple[str, ...] = OFFERED, kind: str = "repository") -> 
     """Return the folder of an apt repository. Each `kind` has its own places in the cache."""
     digest = hashlib.sha256(repr(offered).encode() + Path("/var/lib/dpkg/status").read_bytes())
     return installation.cached(kind, digest.hexdigest()[:16], lambda folder: _download(offered, folder))
+
+
+def list_purged(pattern: str) -> tuple[str, ...]:
+    """Return what a purge of apt's pattern would remove from this host, including the packages that depend on it."""
+    simulation = run(["apt-get", "purge", "--simulate", pattern], timeout_s=_BUILD_S)
+    return tuple(sorted(re.findall(r"^Purg (\S+)", simulation, re.MULTILINE)))
 
 
 def _download(offered: tuple[str, ...], folder: Path) -> None:
