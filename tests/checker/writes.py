@@ -44,6 +44,7 @@ def counted(file: Path) -> int:
     """Return how far the VM had counted that wrote to a file last; 0 if none has."""
     with contextlib.suppress(FileNotFoundError), file.open("rb") as text:
         text.seek(max(text.seek(0, os.SEEK_END) - 3 * guest_firmware.LINE, 0))
-        whole = text.read().split(b"\n")[:-1]  # a VM that was killed has left half a line
-        return int(whole[-1][1 - guest_firmware.LINE :], 16) if whole else 0
+        # A VM that was killed or moved has left the start of a line, and one that arrives begins with the rest.
+        ended = text.read().rpartition(b"\n")[0].split()
+        return int(ended[-1][1 - guest_firmware.LINE :], 16) if ended else 0
     return 0

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.checker import histories
 from tests.checker.intervals import Interval
 from tests.checker.records import Records, Wrote
+from tests.checker.writes import counted
 
 
 def wrote(vm: str, node: str, *moments_ms: int) -> list[Wrote]:
@@ -20,3 +23,20 @@ def test_a_run_is_what_is_certain() -> None:
 def test_a_move_within_one_look_is_no_overlap() -> None:
     ran = histories.vms(Records([*wrote("vm1", "node1", 50, 100), *wrote("vm1", "node2", 100, 150)]))["vm1"]
     assert ran["node1"][0].end_us <= ran["node2"][0].start_us
+
+
+@pytest.mark.parametrize(
+    ("written", "count"),
+    [
+        (b"", 0),
+        (b"00000014\n00000015\n000", 0x15),
+        (b"00000014\n00000000000001\n", 1),
+        (b"\n", 0),
+        (b"15\n00000016\n0", 0x16),
+    ],
+    ids=["nothing", "in a line", "restarted after a kill", "arrived at the end of a line", "arrived in a line"],
+)
+def test_the_last_count_is_found_among_torn_lines(tmp_path, written, count) -> None:
+    file = tmp_path / "vm1"
+    file.write_bytes(written)
+    assert counted(file) == count

@@ -34,9 +34,9 @@ from coroctl.decision.vms import events
 from coroctl.decision.vms.actions import Command, VmCommand
 from coroctl.decision.vms.types import ManagedVm, Seen
 from coroctl.lab.host.run import until
-from coroctl.lab.vms.guest_firmware import LINE
 from coroctl.lab.vms.vms import SHARED, WRITES, xml
 from coroctl.model import NodeId
+from tests.checker.writes import counted
 from tests.on_node.machines import qemu_processes
 from tests.safety import must_hold
 
@@ -118,28 +118,22 @@ def qemu() -> int:
     return next(one.pid for one in qemu_processes.running() if one.name == NAME)
 
 
-def counted(file: Path = WRITTEN) -> int:
-    """What the guest has written last."""
-    text = file.read_bytes() if file.exists() else b""
-    return int(text[: len(text) // LINE * LINE][-LINE:] or b"0", 16)
-
-
 def goes_on() -> None:
-    before = counted()
-    until(lambda: counted() != before, 60, "the guest to count")
+    before = counted(WRITTEN)
+    until(lambda: counted(WRITTEN) != before, 60, "the guest to count")
 
 
 async def test_a_paused_guest_is_silent_and_goes_on_where_it_was() -> None:
     async with running() as node:
         goes_on()
         await node.hypervisor.pause(VM)
-        at = counted()
+        at = counted(WRITTEN)
         assert node.state() is State.PAUSED
         with pytest.raises(TimeoutError):
-            await asyncio.wait_for(node.until(lambda: counted() != at), 0.5)
+            await asyncio.wait_for(node.until(lambda: counted(WRITTEN) != at), 0.5)
         await node.hypervisor.resume(VM)
-        until(lambda: counted() > at, 60, "the guest to go on")
-        assert counted() < at + 100
+        until(lambda: counted(WRITTEN) > at, 60, "the guest to go on")
+        assert counted(WRITTEN) < at + 100
 
 
 async def test_a_machine_that_does_not_hear_is_stopped_all_the_same() -> None:
@@ -161,7 +155,7 @@ async def test_a_managed_save_is_restored() -> None:
         await node.until(lambda: node.state() is State.OFF)
         WRITTEN.write_bytes(b"")
         await node.hypervisor.start(VM)
-        until(lambda: counted() > 0, 60, "the guest to count")
+        until(lambda: counted(WRITTEN) > 0, 60, "the guest to count")
         assert not WRITTEN.read_bytes().startswith(b"00000001\n")
 
 
@@ -337,7 +331,7 @@ def shown(node: Node) -> Domain:
 async def test_it_is_copied_running_and_waits_there_until_it_is_resumed() -> None:
     async with running() as node:
         goes_on()
-        at, there = counted(), Path(SHARED) / "node2" / NAME
+        at, there = counted(WRITTEN), Path(SHARED) / "node2" / NAME
         assert await ordered(node, VmCommand.MIGRATE) == events.Done(7)
         assert (shown(node).seen, shown(node).left) == (Seen.OFF, True)
         assert on_the_other("domstate", "--reason", NAME) == "paused (user)"
