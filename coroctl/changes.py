@@ -58,8 +58,8 @@ class ChangeKind(Enum):
                "take a node out of service until it is resumed")
     RESUME = ("resume", "resume", "resume", {"node"}, "r", Risk.MAY_MOVE,
               "return a suspended node to service")
-    NODE_ADD = ("node add", "node add", "node-add", {"node", "value", "name", "addresses", "witness"}, "", Risk.NONE,
-                "add a node to corosync.conf on all nodes")
+    NODE_ADD = ("node add", "node add", "node-add", {"node", "value", "name", "addresses", "witness"}, "",
+                Risk.MAY_MOVE, "add a node to corosync.conf on all nodes")
     NODE_REMOVE = ("node remove", "node remove", "node-remove", {"node"}, "", Risk.MAY_MOVE,
                    "remove a node from corosync.conf on all nodes")
     RESTORE = ("restore", "conf restore", "conf-restore", {"former"}, "", Risk.MAY_MOVE,
