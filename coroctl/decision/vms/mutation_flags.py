@@ -36,7 +36,7 @@ class MutationFlags(NamedTuple):
     definition_follows: bool = True
     """M7: an owner reports a changed definition, and the inventory has it before the VM gets another owner."""
     reported_before_moved: bool = True
-    """M7 (b): a new owner has its first report stored before a guest has shut down for a move."""
+    """M7 (b): a new owner sends its first report before a guest shuts down for a move, or else while it shuts down."""
     left_is_not_started: bool = True
     """M8 (a): an owner does not start a VM that was migrated away without a request."""
     stray_is_paused: bool = True

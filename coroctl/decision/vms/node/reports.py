@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.node import definitions, dormant, foreign_vms, identity, live_migration, strays, undefined_vms
 from coroctl.decision.vms.node.identity import domain_of
@@ -85,9 +84,9 @@ def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
 
 
 def _shuts_down_unreported(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    """Return True if the stop for a move was sent during a start, which has ended since, before the first report."""
+    """Return True if a stop was sent during a start, which has ended since, before the first report."""
     _, command = ctx.local.commands.get(vm.name, (0, None))
-    if command is not VmCommand.STOP or vm.to == NOBODY or vm.seen_on == ctx.instance.node:
+    if command is not VmCommand.STOP or vm.seen_on == ctx.instance.node:
         return False
     return seen_of(ctx, vm) is Seen.RUNNING and ctx.instance.mutation_flags.reported_before_moved
 
