@@ -15,6 +15,7 @@ TOP = Path(__file__).parents[3]
 OFFERED = (
     *("corosync", "python3-psutil", "python3-cryptography", "nginx", "curl", "keepalived"),
     *("postgresql", "postgresql-common", "?installed?name(^postgresql-[0-9]+$)"),
+    # test_package_upgrade.py needs these files even if this host has their latest versions.
     *("libpq5", "?installed?name(^postgresql-client-[0-9]+$)"),
 )
 """The repository has these packages, and whatever this host lacks for them."""
