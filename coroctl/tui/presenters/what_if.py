@@ -94,9 +94,11 @@ def is_at_stake(answers: Sequence[Answer], *, before: bool) -> bool:
 
 def in_brief(answer: Answer, snapshot: Snapshot) -> tuple[Cell, Cell]:
     """Return what a failure would do, as a word and a sentence."""
-    if isinstance(answer, Forecast):
-        return outcome(answer), Cell(text.headline(answer, snapshot))
-    return outcome(answer), Cell(_missing(answer), Tone.DIM)
+    if not isinstance(answer, Forecast):
+        return outcome(answer), Cell(_missing(answer), Tone.DIM)
+    if answer.outcome is Outcome.UNKNOWN and answer.unknowns:  # The headline would repeat the word.
+        return outcome(answer), Cell(text.sentence(answer.unknowns[0], snapshot))
+    return outcome(answer), Cell(text.headline(answer, snapshot))
 
 
 def stop_in_brief(
