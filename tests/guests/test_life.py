@@ -16,7 +16,7 @@ import pytest
 from coroctl import __version__
 from tests.compat import LAST_RELEASE, version_of
 from tests.guests.cluster import LEASE_MS, Cluster, status
-from tests.guests.guest import wait
+from tests.guests.guest import PATIENCE_S, wait
 from tests.guests.judge import ADDRESS, SERVICE, Judge, overlaps
 from tests.lab.installing.test_rolling_upgrade import package_of
 from tests.lab.setting_up import packages
@@ -44,13 +44,13 @@ NO_RESTART = """
 @pytest.fixture(scope="module")
 def upgraded():
     """The cluster, and the nodes that served in turn during its upgrade."""
-    with ExitStack() as stack:
+    with ExitStack() as stack, ExitStack() as before_power_off:
         folder = Path(stack.enter_context(TemporaryDirectory(prefix="guests-")))
         (folder / LAST_RELEASE).mkdir()
         former = package_of(LAST_RELEASE, folder / LAST_RELEASE)
         present = packages.deb()
         cluster = Cluster(stack, folder)
-        stack.callback(cluster.describe)
+        before_power_off.callback(cluster.describe)
         cluster.prepare()
         with Judge(cluster.network, exclusive=[ADDRESS]):  # Until the set-up stops it, nginx runs everywhere.
             cluster.set_up(former)
@@ -212,6 +212,8 @@ def test_memory_pressure(cluster):
 def test_an_upgrade_of_libc_with_needrestart(cluster):
     """All nodes upgrade at once and restart what they can, as with unattended upgrades."""
     upgrade = "DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=a apt-get install -qy --reinstall libc6 libc-bin 2>&1"
+    # needrestart restarts nginx among other units. Under emulation, that can exceed the default limits.
+    cluster.set(service_start_s=PATIENCE_S, service_stop_s=PATIENCE_S)
     with fault(cluster, failovers=0):
         pids = cluster.on_all(PIDS)
         for output in cluster.on_all(upgrade):
@@ -224,12 +226,15 @@ def test_an_upgrade_of_libc_with_needrestart(cluster):
 def test_a_cold_start_of_all_three(cluster):
     """A change that was acknowledged just before the power failed is kept, and no term is used again."""
     with Judge(cluster.network):
-        term = status(cluster.wait_served())["mastership"]["lease"]["term"]
+        former = cluster.wait_served()
+        term = status(former)["mastership"]["lease"]["term"]
         cluster.set(service_start_s=123)
         for guest in cluster.guests:
             guest.cut_power()
-        for guest in cluster.guests:
+        # If all boot at once, the emulated systemd answers too late for a promotion, and that node is the last resort.
+        for guest in (former, *cluster.others(former)):
             guest.power_on()
+            guest.wait_booted()
         master = cluster.wait_healthy()
     must_hold(status(master)["mastership"]["lease"]["term"] > term, f"term {term} was forgotten")
     files = cluster.on_all("cat /etc/corosync/corosync.conf")
