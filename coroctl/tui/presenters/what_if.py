@@ -96,7 +96,8 @@ def in_brief(answer: Answer, snapshot: Snapshot) -> tuple[Cell, Cell]:
     """Return what a failure would do, as a word and a sentence."""
     if not isinstance(answer, Forecast):
         return outcome(answer), Cell(_missing(answer), Tone.DIM)
-    if answer.outcome is Outcome.UNKNOWN and answer.unknowns:  # The headline would repeat the word.
+    is_unknown_for_a_reason = answer.outcome is Outcome.UNKNOWN and bool(answer.unknowns)
+    if is_unknown_for_a_reason:  # The headline would add "cannot tell" to the word "unknown".
         return outcome(answer), Cell(text.sentence(answer.unknowns[0], snapshot))
     return outcome(answer), Cell(text.headline(answer, snapshot))
 
